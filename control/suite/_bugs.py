@@ -10,11 +10,13 @@ import msgspec
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import Verdict
 from labrys.control.environments._backends.table import backend_of
-from labrys.control.judging._failures.causes import Cause, by_cause, lasting_symptom, symptom_of
-from labrys.control.judging._failures.names import is_among
-from labrys.control.suite._last_good import LastGood, last_good
+from labrys.control.judging._failures.causes import Cause, by_cause, symptom_of
+from labrys.control.suite._absent_bugs import Absent, absent_bugs
+from labrys.control.suite._bug_state import Course, State
+from labrys.control.suite._known import entry_for
+from labrys.control.suite._last_good import LastGood
 from labrys.control.suite.expectation import WORST_FIRST
-from labrys.control.suite.summary import Result, Summary, _EarlierNight, _Shrunk
+from labrys.control.suite.summary import Result, Summary, _EarlierBug, _EarlierNight, _Shrunk
 
 _NAMED_MAX: Final = 6
 """How many tests, and how many other names of a bug, are printed."""
@@ -32,14 +34,32 @@ class Bug(msgspec.Struct, frozen=True, kw_only=True):
     """Of its failures in all runs."""
     runs: list[Result]
     runs_of_system: int
-    since: str | None = None
-    """The day of the first earlier night with it."""
-    nights: int = 0
-    """How many of the earlier nights have it."""
-    nights_kept: int | None = None
-    """How many there are; None if they were not looked at."""
-    last_good: LastGood | None = None
+    course: Course | None = None
+    """What the nights know of it; None if they were not looked at."""
+    nights_kept: int = 0
+    """The number of earlier nights."""
     repository: str = "."
+
+    @property
+    def state(self) -> State | None:
+        """None if there is no earlier night to compare with."""
+        return self.course.state if self.course and self.nights_kept else None
+
+    @property
+    def since(self) -> str | None:
+        """If it is ongoing: the day on which it appeared, or came back."""
+        onset = self.course and self.course.onset
+        return onset.since if onset and onset.state is State.ONGOING else None
+
+    @property
+    def last_good(self) -> LastGood | None:
+        return self.course.onset.last_good if self.course and self.course.onset else None
+
+    @property
+    def was_reported(self) -> bool:
+        """Whether the bug report of an earlier night describes it."""
+        course = self.course
+        return bool(course and course.onset and course.onset.is_reported and not course.other_range)
 
     @property
     def verdict(self) -> Verdict:
@@ -48,7 +68,7 @@ class Bug(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def system(self) -> str:
         """With its deliberate bug, if it has one."""
-        return " ".join(filter(None, (self.shown.system, self.shown.bug)))
+        return self.shown._as_past.tested
 
     @property
     def shrunk(self) -> _Shrunk | None:
@@ -63,6 +83,22 @@ class Bug(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def headline(self) -> str:
         return ": ".join(filter(None, (self.system, self.sentence)))
+
+    @property
+    def title(self) -> str:
+        """The headline up to the end of its first sentence."""
+        return self.headline.partition(". ")[0].removesuffix(".")
+
+    @property
+    def circumstances(self) -> str:
+        """The rest of the headline."""
+        return self.headline.partition(". ")[2]
+
+    @property
+    def known_entries(self) -> list[str]:
+        """The entries of `known_bugs` that accept it only where it has appeared."""
+        names = self.names if self.verdict is Verdict.INVALID else []
+        return [entry_for(n, [run for run in self.runs if n in run.causes]) for n in names]
 
     @property
     def command(self) -> str:
@@ -100,12 +136,28 @@ class Bug(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def age(self) -> str | None:
         """Whether it is new, in words."""
-        if not self.nights_kept:
-            return None if self.nights_kept is None else "No earlier night to compare with"
-        before = counted(self.nights_kept, "earlier night")
-        if self.since is None:
-            return f"New: not in {before}"
-        return f"Since {self.since}: in {self.nights} of {before}"
+        course, before = self.course, counted(self.nights_kept, "earlier night")
+        if course is None or not self.nights_kept:
+            return None if course is None else "No earlier night to compare with"
+        if self.state is State.BACK:
+            return f"Back: it resembles a bug that was last seen on {course.seen_before}"
+        if self.state is State.NEW:
+            killed = "first seen in a night that did not finish"
+            return f"New: {killed}" if course.nights_with_it else f"New: not in {before}"
+        return f"Since {self.since}: in {course.nights_with_it} of {before}"
+
+    @property
+    def commits(self) -> list[str]:
+        """Which commits have introduced it, and what speaks against that."""
+        said = [self.last_good.sentence] if self.last_good else []
+        if self.course is None or self.verdict is not Verdict.INVALID:
+            return said
+        if said and self.course.is_rare:
+            hits, runs = self.course.frequency
+            said.append(f"It has appeared in only {hits} of {runs} runs, so it may be older")
+        if (other := self.course.other_range) and other.span:
+            said.append(f"If this is a second bug with the same name, it came with {other.span}")
+        return said
 
     @property
     def spread(self) -> str:
@@ -123,8 +175,10 @@ class Bug(msgspec.Struct, frozen=True, kw_only=True):
         notes = (f"{self.shown.id}: {note}" for note in self.shown.notes)
         why_not = None if self.shrunk else self.shown.not_shrunk.get(self.name)
         not_shrunk = why_not and f"Not shrunk: {why_not}"
-        commits = self.last_good.sentence if self.last_good else None
-        return [*filter(None, (self.age, commits, self.spread, named, also, not_shrunk)), *notes]
+        return [
+            *filter(None, (self.age, *self.commits, self.spread, named, also, not_shrunk)),
+            *notes,
+        ]
 
     def facts(self) -> dict[str, Any]:
         """Return it as JSON values."""
@@ -134,12 +188,15 @@ class Bug(msgspec.Struct, frozen=True, kw_only=True):
             "name": self.name,
             "names": self.names,
             "sentence": self.sentence,
-            "is_new": self.since is None if self.nights_kept else None,
+            "is_new": self.since is None if self.state else None,
+            "state": self.state,
+            "was_reported": self.was_reported,
             "since": self.since,
             "runs": [run.id for run in self.runs],
             "command": self.command,
             "last_good": msgspec.to_builtins(self.last_good),
             "bisect": self.bisect,
+            "known_entries": self.known_entries,
             "report": self.report,
             "bug_report": self.bug_report,
             "story": self.shrunk.story if self.shrunk else [],
@@ -153,16 +210,29 @@ def bugs_of(summary: Summary) -> list[Bug]:
     for run in summary.findings:
         alike.setdefault((run.verdict, run.system, run.bug), []).append(run)
     bugs = [
-        bug if summary.earlier is None else _dated(bug, summary, summary.earlier)
+        bug
         for (_, system, deliberate), runs in alike.items()
         for bug in _among(runs, runs_of[system, deliberate])
     ]
+    if summary.earlier is not None:
+        bugs = [_dated(bug, summary) if bug.name else bug for bug in bugs]
     return sorted(bugs, key=lambda b: (WORST_FIRST.index(b.verdict), bool(b.since), -len(b.runs)))
+
+
+def absent_bugs_of(summary: Summary) -> list[Absent]:
+    """Return the bugs of earlier nights that are gone now, or may be."""
+    if not summary.earlier:
+        return []
+    return absent_bugs(_nights(summary, bugs_of(summary)), summary.known_bugs)
 
 
 def facts_of(summary: Summary) -> dict[str, Any]:
     """Return `Summary.facts` with the bugs."""
-    return {**summary.facts(), "bugs": [bug.facts() for bug in bugs_of(summary)]}
+    return {
+        **summary.facts(),
+        "bugs": [bug.facts() for bug in bugs_of(summary)],
+        "absent_bugs": msgspec.to_builtins(absent_bugs_of(summary)),
+    }
 
 
 def _among(runs: Sequence[Result], runs_of_system: int) -> Iterator[Bug]:
@@ -198,44 +268,26 @@ def _best(cause: Cause, runs: Sequence[Result]) -> tuple[Result, str]:
     return runs[place], name
 
 
-def _dated(bug: Bug, summary: Summary, earlier: Sequence[_EarlierNight]) -> Bug:
+def _dated(bug: Bug, summary: Summary) -> Bug:
     """Return the bug with what earlier nights know of it."""
-    days, commits = [], []
-    for night in earlier:
-        same = [
-            old
-            for old in night.bugs
-            if (old.verdict, old.system) == (bug.verdict, bug.system)
-            and (
-                _is_one_of(old.name, bug.names) or any(_is_one_of(n, [bug.name]) for n in old.names)
-            )
-        ]
-        days += [min(old.since or night.day for old in same)] if same else []
-        commits += [old.last_good for old in same]
+    nights = _nights(summary, [bug])
+    course = Course(nights[-1].bugs[0], nights, summary.known_bugs)
     return msgspec.structs.replace(
-        bug,
-        since=min(days, default=None),
-        nights=len(days),
-        nights_kept=len(earlier) if bug.name else None,
-        last_good=commits[0] if commits else _last_good(bug, summary, earlier),
-        repository=summary.repository,
+        bug, course=course, nights_kept=len(nights) - 1, repository=summary.repository
     )
 
 
-def _last_good(bug: Bug, summary: Summary, earlier: Sequence[_EarlierNight]) -> LastGood | None:
-    if summary.commit is None or bug.verdict is not Verdict.INVALID or not bug.name:
-        return None
-    return last_good(
-        (summary.commit, bool(summary.dirty)),
-        [((night.commit, bool(night.dirty)), night.runs) for night in earlier if night.commit],
-        {run.cell for run in bug.runs},
-        lambda name: _is_one_of(name, bug.names) or is_among(name, bug.names),
+def _nights(summary: Summary, bugs: Sequence[Bug]) -> list[_EarlierNight]:
+    """Return the earlier nights, the oldest first, and then tonight with these bugs."""
+    tonight = _EarlierNight(
+        summary.started_at.partition("T")[0],
+        [_EarlierBug(bug.verdict, bug.system, bug.name, bug.names) for bug in bugs],
+        summary.commit,
+        summary.dirty,
+        [run._as_past for run in summary.runs],
+        has_ended=False,
     )
-
-
-def _is_one_of(old_name: str, names: Sequence[str]) -> bool:
-    """Whether an earlier night's failure is one of these. Older releases gave shorter names."""
-    return any(is_among(lasting_symptom(name), [lasting_symptom(old_name)]) for name in names)
+    return [*reversed(summary.earlier or ()), tonight]
 
 
 def _some(names: Sequence[str]) -> str:

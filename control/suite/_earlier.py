@@ -7,9 +7,10 @@ import msgspec
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.stored_file import read_stored
-from labrys.control.suite._trends.limits import Limits, with_limits
+from labrys.control.suite._trends.limits import Broken, Unchecked, with_limits
 from labrys.control.suite._trends.nights import AGAIN, Remembered, measured
 from labrys.control.suite._trends.nights import Past as Past
+from labrys.control.suite._trends.usual import Unusual
 from labrys.control.suite.summary import _EarlierBug
 from labrys.control.suite.writing import SUMMARY
 
@@ -26,8 +27,17 @@ class PastNight(msgspec.Struct, frozen=True):
     """None in the files of earlier releases."""
     commit: str | None = None
     dirty: bool | None = None
-    limits: Limits = {}
+    finished: bool = True
+    interrupted: bool = False
+    broken_limits: list[Broken] = []
+    unchecked_limits: list[Unchecked] = []
+    unusual: list[Unusual] = []
     renamed: dict[str, str] = {}
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether it was neither killed nor interrupted."""
+        return self.finished and not self.interrupted
 
     @property
     def knows_its_bugs(self) -> bool:
@@ -37,8 +47,9 @@ class PastNight(msgspec.Struct, frozen=True):
         return bool(self.runs)
 
     def remembered(self, folder: Path) -> Remembered:
-        tests = with_limits(measured(self.runs), self.limits)
-        return Remembered(folder.name, self.started_at, self.commit, self.dirty, tests)
+        tests = with_limits(measured(self.runs), [*self.broken_limits, *self.unchecked_limits])
+        named = frozenset((each.test, each.figure) for each in self.unusual if each.is_worse)
+        return Remembered(folder.name, self.started_at, self.commit, self.dirty, tests, named)
 
 
 Stored = tuple[Path, PastNight]
@@ -90,9 +101,12 @@ def _are_of_one_night(one: PastNight, other: PastNight) -> bool:
 
 def _joined(parts: list[Stored]) -> Stored:
     folder, last = parts[0]
-    runs = [run for _, part in parts for run in part.runs]
+    lists = {
+        name: [each for _, part in parts for each in getattr(part, name)]
+        for name in ("runs", "broken_limits", "unchecked_limits", "unusual")
+    }
     bugs = None if last.bugs is None else [bug for _, part in parts for bug in part.bugs or ()]
-    return folder, msgspec.structs.replace(last, runs=runs, bugs=bugs)
+    return folder, msgspec.structs.replace(last, **lists, bugs=bugs)
 
 
 def _renamed(run: Past, renamed: Mapping[str, str]) -> Past:

@@ -60,12 +60,18 @@ class _End(msgspec.Struct):
 
 
 def last_failures(folder: Path, seed: int, renamed: Mapping[str, str]) -> list[Past]:
-    """Return the runs that found bugs in the last night before the suite with this `seed`."""
+    """Return the runs that found bugs in the last night before the suite with this `seed`.
+
+    A killed night may not have repeated the failures of the night before it, so they count too.
+    """
+    failed: list[Past] = []
     for _, night in earlier_nights(folder, renamed):
         if night.runs and night.seed != seed:
             invalid = (run for run in night.runs if run.verdict is Verdict.INVALID)
-            return [run for run in invalid if not run.is_accepted and run.expect is not run.verdict]
-    return []
+            failed += (r for r in invalid if not r.is_accepted and r.expect is not r.verdict)
+            if night.has_ended:
+                break
+    return failed
 
 
 def repeated_runs(cells: Sequence[Cell], failed: Sequence[Past]) -> list[Run]:
@@ -188,6 +194,7 @@ class Hunting:
         return msgspec.structs.replace(
             result,
             causes=causes,
+            applied_faults=[*spec.fault_kinds],
             replay=_replay_command(run, spec.env),
             remarks=[f"regression test: {path}/{_REGRESSION}"] if has_test else [],
         )

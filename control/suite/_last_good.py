@@ -60,8 +60,6 @@ def last_good(
     clean: dict[Version, list[Past]] = {}
     for version, runs in earlier:
         for run in runs:
-            if any(map(is_this_bug, run.known_bugs)):
-                return None  # It is new only because it is no longer accepted.
             if run.cell.removesuffix(AGAIN) not in wanted or run.interrupted:
                 continue
             if any(map(is_this_bug, run.causes)):

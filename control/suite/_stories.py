@@ -130,11 +130,11 @@ def with_stories(
 
 
 def with_bug_reports(summary: Summary, folder: Path, say: Callable[[str], None]) -> Summary:
-    """Write a bug report for each new bug, and return the summary with their paths."""
+    """Write a bug report for each bug that has none, and return the summary with their paths."""
     runs = list(summary.runs)
     for bug in bugs_of(summary):
         path = bug.shrunk.path if bug.shrunk else bug.shown.path
-        if bug.verdict is not Verdict.INVALID or bug.since is not None or path is None:
+        if bug.verdict is not Verdict.INVALID or bug.was_reported or path is None:
             continue
         try:
             file = _write_report_of((folder / path).resolve(), bug.name)

@@ -8,6 +8,7 @@ from typing import Final
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.suite._bugs import Bug, bugs_of
+from labrys.control.suite._trends.limits import unchecked_sentences
 from labrys.control.suite._trends.usual import sentences
 from labrys.control.suite.summary import Summary
 
@@ -28,10 +29,11 @@ def annotations(summary: Summary) -> Iterator[str]:
     others = [_of_a_bug(bug) for bug in bugs if bug.verdict is not Verdict.UNKNOWN]
     retried = [(f"RETRIED {run.id}", "\n".join(run.retried)) for run in summary._passed_on_retry]
     limits = [(f"LIMIT {each.test}", each.sentence) for each in summary._broken_limits]
+    unchecked = [("Unchecked limit", it) for it in unchecked_sentences(summary._unchecked_limits)]
     worse = [each for each in summary.unusual if each.is_worse]
     unusual = [("Unusual figure", line) for line in sentences(worse)]
     yield from _of_one_kind("error", [*others, *limits])
-    yield from _of_one_kind("warning", [*unmet, *unknown, *retried, *unusual])
+    yield from _of_one_kind("warning", [*unmet, *unknown, *unchecked, *retried, *unusual])
 
 
 def _of_a_bug(bug: Bug) -> tuple[str, str]:

@@ -37,7 +37,12 @@ def with_changes(summary: Summary, folder: Path) -> Summary:
         changes=changes([_placed(run, folder) for run in now], runs),
         earlier=[
             _EarlierNight(
-                old.started_at.partition("T")[0], old.bugs or [], old.commit, old.dirty, old.runs
+                old.started_at.partition("T")[0],
+                old.bugs or [],
+                old.commit,
+                old.dirty,
+                old.runs,
+                old.has_ended,
             )
             for old in earlier.values()
             if old.knows_its_bugs

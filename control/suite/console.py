@@ -13,6 +13,8 @@ import msgspec
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import Verdict
 from labrys.control.suite._bugs import bugs_of, facts_of
+from labrys.control.suite._news import news
+from labrys.control.suite._trends.table import main_figures
 from labrys.control.suite.annotations import annotations
 from labrys.control.suite.cells import Cell
 from labrys.control.suite.expectation import table_lines
@@ -24,6 +26,7 @@ from labrys.control.suite.writing import INDEX
 CHANGES_TOLD_MAX: Final = 20
 _BUGS_TOLD_MAX: Final = 20
 _SKIPPED_TOLD_MAX: Final = 5
+_FIGURES_TOLD_MAX: Final = 8
 
 
 class Teller:
@@ -73,11 +76,17 @@ class Teller:
         """The last lines."""
         if summary.commit:
             self.say(f"commit     {summary._commit_text}")
-        remarks = summary._figure_remarks
+        heads, rows = main_figures(summary.nights)
+        for test, entries in rows[:_FIGURES_TOLD_MAX]:
+            said = (f"{head} {it.text}" for head, it in zip(heads, entries, strict=True) if it.text)
+            self.say(f"figures    {test}: {', '.join(said)}")
+        if more := len(rows[_FIGURES_TOLD_MAX:]):
+            self.say(f"figures    {counted(more, 'more test')}, see {INDEX}")
+        remarks = news(summary)
         for word, line in remarks[:CHANGES_TOLD_MAX]:
             self.say(f"{word:<11}{line}")
         if more := len(remarks[CHANGES_TOLD_MAX:]):
-            self.say(f"figures    {more} more, see {INDEX}")
+            self.say(f"remarks    {more} more, see {INDEX}")
         if summary.expectations:
             for line in table_lines(summary.outcomes):
                 self.say(line)
@@ -88,8 +97,6 @@ class Teller:
         if (more := len(summary.changes) - CHANGES_TOLD_MAX) > 0:
             self.say(f"changed    {more} more, see {INDEX}")
         self._bugs(summary, folder)
-        for line in summary._absent_bugs:
-            self.say(line)
         if names := [each.id for each in summary.skipped[:_SKIPPED_TOLD_MAX]]:
             more = len(summary.skipped) - len(names)
             self.say(f"skipped    {', '.join(names)}{f' and {more} more' if more else ''}")
@@ -116,6 +123,8 @@ class Teller:
             self.say(f"  re-run     {bug.command}")
             if bug.bisect:
                 self.say(f"  bisect     {bug.bisect}")
+            for entry in bug.known_entries:
+                self.say(f"  known_bugs {entry}")
             if bug.bug_report:
                 self.say(f"  bug report {os.path.relpath(folder.resolve() / bug.bug_report)}")
         if (more := len(bugs) - _BUGS_TOLD_MAX) > 0:

@@ -12,8 +12,10 @@ from typing import Any, Final
 from labrys.checkers.verdict import Verdict
 from labrys.control.report.page import asset, csp_hash
 from labrys.control.suite._bugs import bugs_of
+from labrys.control.suite._news import news
 from labrys.control.suite._trends import charts
 from labrys.control.suite._trends.nights import Remembered
+from labrys.control.suite._trends.table import main_figures
 from labrys.control.suite.expectation import HEADS, WORST_FIRST
 from labrys.control.suite.summary import Summary, grid
 
@@ -33,15 +35,17 @@ _SCRIPT: Final = (
 
 def index_page(summary: Summary) -> str:
     """Return the page."""
+    bugs = bugs_of(summary)
     style = f"{asset('page.css')}\n{index_style()}"
     return _render(
         "index.html.jinja",
         commit=summary._commit_text,
-        remarks=summary._figure_remarks,
+        news=news(summary, bugs),
+        figures=main_figures(summary.nights),
         # An artifact has only the summaries of earlier nights, so there are no pages to link to.
         nights=_nights_section(summary.nights, {}) if summary.nights else "",
         summary=summary,
-        bugs=bugs_of(summary),
+        bugs=bugs,
         counts=summary._counted,
         retried=summary._passed_on_retry,
         heat=grid(summary.runs),
@@ -70,8 +74,8 @@ def _nights_section(nights: Sequence[Remembered], links: Mapping[str, str]) -> s
         rows=rows,
         more=more,
         marks=MARKS,
-        width=charts.WIDTH,
-        height=charts.HEIGHT,
+        frame=charts.FRAME,
+        dates=charts.dates(nights),
     )
 
 

@@ -15,6 +15,8 @@ from urllib.parse import quote
 from labrys.checkers.verdict import Verdict
 from labrys.control.judging._failures.known_bugs import hidden_line
 from labrys.control.suite._bugs import Bug, bugs_of
+from labrys.control.suite._news import news
+from labrys.control.suite._trends.table import Entry, main_figures
 from labrys.control.suite.expectation import HEADS, WORST_FIRST, CellOutcome
 from labrys.control.suite.summary import (
     Result,
@@ -26,7 +28,9 @@ BYTES_MAX: Final = 900_000
 SKIPPED_TOLD_MAX: Final = 100
 CHANGES_TOLD_MAX: Final = 100
 CELLS_TOLD_MAX: Final = 500
-_FIGURES_TOLD_MAX: Final = 20
+_NEWS_MAX: Final = 40
+_OPEN_ROWS: Final = 8
+"""The figures of further tests are folded away."""
 
 _MARKS: Final = {
     Verdict.VALID: "🟢",
@@ -40,7 +44,7 @@ def markdown(summary: Summary, bytes_max: int = BYTES_MAX) -> str:
     """Return the summary, of `bytes_max` bytes in UTF-8 at most."""
     bugs = bugs_of(summary)
     invalid = sum(bug.verdict is Verdict.INVALID for bug in bugs)
-    head = _text(_head(summary))
+    head = _text([*_head(summary, bugs), *_figures(summary)])
     overview = _text(_overview(summary))
     blocks = [
         *map(_block, bugs),
@@ -73,7 +77,7 @@ def _overview(summary: Summary) -> Iterator[str]:
     yield from _fenced("sh", summary.rerun)
 
 
-def _head(summary: Summary) -> Iterator[str]:
+def _head(summary: Summary, bugs: list[Bug]) -> Iterator[str]:
     mark = _MARKS[summary.verdict]
     how = " (interrupted)" if summary.interrupted else "" if summary.finished else " (unfinished)"
     yield f"## {mark} {_plain(summary.suite)}: {summary.verdict.value.upper()}{how}"
@@ -85,16 +89,29 @@ def _head(summary: Summary) -> Iterator[str]:
         yield "The suite is still running, or was killed."
     if summary.stopped:
         yield f"Some runs were not started: {_plain(summary.stopped)}."
-    for line in summary._absent_bugs:
-        yield f"Note: {_plain(line)}."
     for failure in summary.failures:
         yield f"The suite itself failed: {_plain(failure)}."
-    if remarks := summary._figure_remarks:
+    if remarks := news(summary, bugs):
         yield ""
-    for word, line in remarks[:_FIGURES_TOLD_MAX]:
+    for word, line in remarks[:_NEWS_MAX]:
         yield f"- **{word.capitalize()}:** {_plain(line)}."
-    if more := len(remarks[_FIGURES_TOLD_MAX:]):
+    if more := len(remarks[_NEWS_MAX:]):
         yield f"- {more} more: see `index.html`"
+
+
+def _figures(summary: Summary) -> Iterator[str]:
+    heads, rows = main_figures(summary.nights)
+    top = ["", f"| test | {' | '.join(heads)} |", f"| --- |{' ---: |' * len(heads)}"]
+    lines = [f"| {_plain(test)} | {' | '.join(map(_figure, its))} |" for test, its in rows]
+    if lines:
+        yield from (*top, *lines[:_OPEN_ROWS])
+    if rest := lines[_OPEN_ROWS:CELLS_TOLD_MAX]:
+        yield from ("", "<details><summary>The figures of the other tests</summary>", *top, *rest)
+        yield from ("", "</details>")
+
+
+def _figure(entry: Entry) -> str:
+    return f"**{entry.text}**" if entry.is_unusual else entry.text
 
 
 def _table(summary: Summary) -> Iterator[str]:
@@ -173,8 +190,10 @@ def _changes(summary: Summary) -> Iterator[str]:
 
 def _block(bug: Bug) -> Iterator[str]:
     yield ""
-    yield f"### {_MARKS[bug.verdict]} {bug.verdict.value.upper()} {_plain(bug.headline)}"
+    yield f"### {_MARKS[bug.verdict]} {bug.verdict.value.upper()} {_plain(bug.title)}"
     yield ""
+    if bug.circumstances:
+        yield from (_plain(bug.circumstances), "")
     for remark in bug.remarks:
         yield f"- {_plain(remark)}"
     if bug.bug_report:
@@ -185,6 +204,9 @@ def _block(bug: Bug) -> Iterator[str]:
     if bug.bisect:
         yield from ("", "To find the commit that introduced it:")
         yield from _fenced("sh", bug.bisect)
+    if bug.known_entries:
+        yield from ("", "To accept it only where it has appeared, add to `known_bugs`:")
+        yield from _fenced("text", "\n".join(bug.known_entries))
     if bug.story:
         yield from _fenced("text", "\n".join(bug.story))
     if bug.shown.told:

@@ -114,7 +114,7 @@ def to_examine(findings: Sequence[Hunted], spec: Spec) -> list[Hunted]:
     return [hunted for seed in [*due][:FINDINGS_MAX] for hunted in findings if hunted.seed == seed]
 
 
-def known_bug_lines(groups: Sequence[Group], known: Sequence[str]) -> Iterator[str]:
+def known_bug_lines(groups: Sequence[Group], known: Iterable[str]) -> Iterator[str]:
     """Yield the narrower names for the bugs that a project has accepted."""
     for name in known:
         if narrower := [group.name for group in groups if group.name != group.failure == name]:

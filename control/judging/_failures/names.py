@@ -75,6 +75,9 @@ class Named(msgspec.Struct, frozen=True):
     sentence: str
     label: str = ""
     """Its cause, if experiments have proved one that tells it from other bugs with this name."""
+    test: str = ""
+    faults: tuple[str, ...] = ()
+    """The name of its run's test, and the kinds of faults that the run applied."""
 
     @property
     def narrow_name(self) -> str:
@@ -88,6 +91,8 @@ class Named(msgspec.Struct, frozen=True):
 
 def named_failures(results: Mapping[str, Any]) -> list[Named]:
     """Return the failures of a run, in the order of `failures_of`."""
+    counts = results["checkers"].get("coverage", {}).get("data", {}).get("kinds", {})
+    faults = [k for k in results.get("faults", ()) if counts.get(k, {}).get("applied", True)]
     return [
         Named(
             failure.name,
@@ -95,6 +100,8 @@ def named_failures(results: Mapping[str, Any]) -> list[Named]:
             finding.kind or failure.checker,
             one_line(finding.message.partition("\n")[0]),
             str(finding.data.get(LABEL, "")),
+            results.get("name") or "",
+            tuple(faults),
         )
         for failure, finding in failures_of(results).items()
     ]

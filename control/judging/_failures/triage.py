@@ -9,7 +9,7 @@ from enum import Enum, auto
 from typing import Any, NamedTuple
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.judging._failures.known_bugs import accepted
+from labrys.control.judging._failures.known_bugs import KnownBugs, accepted, names_in_scope
 from labrys.control.judging._failures.names import Named, named_failures, without_abort_reason
 from labrys.control.judging._failures.suspects import is_harmless, is_otherwise_valid
 
@@ -57,8 +57,11 @@ class Triage(NamedTuple):
         return bool(self.accepted_as) and not self.new
 
 
-def triage(run: Judgement, known: Collection[str] = (), set_aside: Collection[str] = ()) -> Triage:
+def triage(
+    run: Judgement, known: KnownBugs | Collection[str] = (), set_aside: Collection[str] = ()
+) -> Triage:
     """Sort a run. A name in `set_aside` may be a prefix, and one in `known` has to be whole."""
+    known = names_in_scope(known, run.failures[0]) if run.failures else ()
     narrow = {
         each.name: name
         for each in run.failures

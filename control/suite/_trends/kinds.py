@@ -8,9 +8,9 @@ class Kind(NamedTuple):
 
     noun: str
     unit: str
-    offset: float
+    offset: float = 0
     """This is added before values are compared as ratios, so that tiny values are all alike."""
-    factor: float
+    factor: float = 1
     """The usual range extends at least this far from the median."""
     is_more_better: bool = False
     is_timed: bool = True
@@ -22,12 +22,16 @@ class Kind(NamedTuple):
 
     def text(self, value: float, digits: int = 3) -> str:
         """Return a value with its unit."""
-        value *= 100 if self.unit == "%" else 1
+        value = round(value * (100 if self.unit == "%" else 1), digits)
         is_large = value >= 10 ** (digits - 1)
         return f"{value:.0f}{self.unit}" if is_large else f"{value:.{digits}g}{self.unit}"
 
 
-KINDS: Final = {
+TRENDS: Final = {
+    "downtime_s": Kind("time without service", " s", offset=1, factor=1.5),
+    "longest_outage_s": Kind("longest outage", " s", offset=1, factor=1.5),
+    "failover_s": Kind("failover time", " s", offset=0.2, factor=1.5),
+    "slowest_recovery_s": Kind("slowest recovery time", " s", offset=1, factor=2),
     "rate": Kind("rate", " ops/s", offset=1, factor=1.5, is_more_better=True),
     "p50_ms": Kind("median latency", " ms", offset=0.5, factor=1.8, is_erratic=False),
     "p99_ms": Kind("p99 latency", " ms", offset=20, factor=3, has_spikes=True),
@@ -39,6 +43,15 @@ KINDS: Final = {
         "peak memory", " MiB", offset=4, factor=1.25, is_timed=False, is_erratic=False
     ),
 }
+"""The kinds that are compared across nights."""
+KINDS: Final = TRENDS | {
+    "p50_with_timeouts_ms": Kind("median latency (with timeouts)", " ms"),
+    "p99_with_timeouts_ms": Kind("p99 latency (with timeouts)", " ms"),
+    "timeouts": Kind("share of timeouts", "%"),
+    "slowest_failover_s": Kind("slowest failover", " s"),
+}
+SUCCESSORS: Final = {"recovery_s": "slowest_recovery_s"}
+"""People see a figure only where the more telling one is missing, as in an older night."""
 
 
 def kind_of(figure: str) -> str:

@@ -8,7 +8,7 @@ import msgspec
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.store._figures import Figures
-from labrys.control.suite._trends.kinds import KINDS, kind_of
+from labrys.control.suite._trends.kinds import KINDS, TRENDS, kind_of
 from labrys.control.suite.expectation import outcome
 
 AGAIN: Final = "-again"
@@ -36,6 +36,14 @@ class Past(msgspec.Struct, frozen=True):
     is_partial: bool = False
     settings: str = ""
     contention: Contention | None = None
+    system: str = ""
+    bug: str | None = None
+    replaced_figures: list[Figures] = []
+
+    @property
+    def tested(self) -> str:
+        """The system, with its deliberate bug if it has one."""
+        return " ".join(filter(None, (self.system, self.bug)))
 
     @property
     def _counts_as(self) -> Verdict:
@@ -53,6 +61,19 @@ class Measured(msgspec.Struct, frozen=True):
     """Whether all runs ended early, so that the figures cannot be compared."""
     settings: str
     contention: float = 1
+    peaks: Figures = {}
+    """The highest values in any run."""
+
+    def source_of(self, figure: str) -> str:
+        """Return the figure from which a trend takes its value: a latency includes timeouts."""
+        fuller = figure.replace("_ms:", "_with_timeouts_ms:", 1)
+        return fuller if fuller in self.figures else figure
+
+    @property
+    def trends(self) -> Figures:
+        """The values that are compared across nights."""
+        names = map(_without_timeouts, self.figures)
+        return {n: self.figures[self.source_of(n)] for n in names if kind_of(n) in TRENDS}
 
 
 class Remembered(msgspec.Struct, frozen=True):
@@ -63,6 +84,8 @@ class Remembered(msgspec.Struct, frozen=True):
     commit: str | None
     dirty: bool | None
     tests: dict[str, Measured]
+    named: frozenset[tuple[str, str]] = frozenset()
+    """The test and figure of each regression that its summary has named."""
 
     @property
     def when(self) -> str:
@@ -102,11 +125,27 @@ def measured(runs: Iterable[Past]) -> dict[str, Measured]:
 
 def _measured(runs: Sequence[Past]) -> Measured:
     complete = [run for run in runs if not run.is_partial]
-    values: dict[str, list[float]] = {}
-    for run in complete or runs:
-        for figure, value in run.figures.items():
-            if kind_of(figure) in KINDS:  # A later release may have more.
-                values.setdefault(figure, []).append(value)
+    values = _values([run.figures for run in complete or runs])
     figures = {figure: round(median(its), 6) for figure, its in values.items()}
+    everything = _values([each for run in runs for each in (run.figures, *run.replaced_figures)])
+    peaks = {figure: max(its) for figure, its in everything.items() if ":" not in figure}
     busy = round(median(run.contention or 1 for run in complete or runs), 2)
-    return Measured(verdict_of(runs), len(runs), figures, not complete, runs[0].settings, busy)
+    verdict = verdict_of(runs)
+    return Measured(verdict, len(runs), figures, not complete, runs[0].settings, busy, peaks)
+
+
+def _values(runs: Sequence[Figures]) -> dict[str, list[float]]:
+    """Return the values of each figure. A later release may have more kinds."""
+    names = dict.fromkeys(name for run in runs for name in run if kind_of(name) in KINDS)
+    return {name: [it for run in runs if (it := _value(run, name)) is not None] for name in names}
+
+
+def _value(run: Figures, name: str) -> float | None:
+    """Only a run with timeouts has the figures about them."""
+    if kind_of(name) == "timeouts":
+        return run.get(name, 0)
+    return run.get(name, run.get(_without_timeouts(name)))
+
+
+def _without_timeouts(figure: str) -> str:
+    return figure.replace("_with_timeouts_ms:", "_ms:", 1)

@@ -3,7 +3,9 @@
 Noise on a shared runner multiplies a figure, so values are compared as logarithms. The nights are
 read in order. A value inside the range joins the baseline from which the range is derived. Values
 outside it form a streak, which stays out of the baseline so that a regression cannot hide itself.
-A streak that ends was noise, or has been fixed, and joins the baseline. A long streak replaces it.
+A streak that ends before it is named was noise, and joins the baseline. A named one never does, so
+the same regression is named again when it returns. A long streak replaces the baseline, until the
+figure is back at its former level.
 
 Other work on the machine can triple a latency, just as a regression does. A timed figure is
 therefore compared with the nights on which the machine was about as busy, and its range is widened
@@ -18,7 +20,7 @@ from typing import Final, NamedTuple
 import msgspec
 
 from labrys.control.spec._project.tested import some
-from labrys.control.suite._trends.kinds import KINDS, Kind, kind_of, noun_of
+from labrys.control.suite._trends.kinds import KINDS, SUCCESSORS, Kind, kind_of, noun_of
 from labrys.control.suite._trends.nights import AGAIN, COMMIT_DIGITS, Remembered, commit_text
 
 _DEVIATIONS: Final = 4.5
@@ -84,7 +86,7 @@ def unusual_figures(nights: Sequence[Remembered]) -> list[Unusual]:
         _unusual(nights, name, figure, point)
         for name, test in nights[-1].tests.items()
         if not name.endswith(AGAIN)
-        for figure in test.figures
+        for figure in test.trends
         if (point := [*points(nights, name, figure)][-1]).changed
     ]
     return sorted(found, key=lambda each: (each.is_worse, each.since), reverse=True)
@@ -93,7 +95,10 @@ def unusual_figures(nights: Sequence[Remembered]) -> list[Unusual]:
 def sentences(unusual: Sequence[Unusual]) -> list[str]:
     """Return one sentence for all figures of a test that changed in the same night."""
     together: dict[str, dict[tuple[str, bool], list[Unusual]]] = {}
+    named = {(each.test, each.figure) for each in unusual}
     for each in unusual:
+        if (each.test, SUCCESSORS.get(each.figure)) in named:
+            continue
         kinds = together.setdefault(f"{each.test}, {each.when}", {})
         kinds.setdefault((kind_of(each.figure), each.is_worse), []).append(each)
     return [f"{head}: {'; '.join(map(_change, its.values()))}" for head, its in together.items()]
@@ -115,13 +120,14 @@ def points(nights: Sequence[Remembered], name: str, figure: str) -> Iterator[Poi
     series: dict[str, _Series] = {}
     for place, night in enumerate(nights):
         test = night.tests.get(name)
-        if test is None or (value := test.figures.get(figure)) is None:
+        if test is None or (value := test.trends.get(figure)) is None:
             continue
         same_load = series.setdefault(test.settings, _Series(KINDS[kind_of(figure)]))
         if test.is_partial:
             yield Point(place, value, is_partial=True)
         else:
-            yield same_load.add(place, value, test.contention)
+            was_named = (name, test.source_of(figure)) in night.named
+            yield same_load.add(place, value, test.contention, was_named=was_named)
 
 
 class _Sample(NamedTuple):
@@ -130,6 +136,8 @@ class _Sample(NamedTuple):
     night: int
     level: float
     busy: float
+    was_named: bool
+    """Whether its own night has named it, perhaps by nights that are forgotten now."""
 
 
 class _Series:
@@ -138,18 +146,25 @@ class _Series:
     def __init__(self, kind: Kind) -> None:
         self._kind = kind
         self._baseline: list[_Sample] = []
+        self._former: list[_Sample] = []
+        """The baseline before a lasting regression."""
         self._streak: list[_Sample] = []
         self._side = 0
         self._night_before = 0
         self._is_named = False
 
-    def add(self, night: int, value: float, contention: float) -> Point:
+    def add(self, night: int, value: float, contention: float, *, was_named: bool) -> Point:
         kind = self._kind
-        new = _Sample(night, log(value + kind.offset), log(contention) if kind.is_timed else 0)
+        busy = log(contention) if kind.is_timed else 0
+        new = _Sample(night, log(value + kind.offset), busy, was_named)
         if len(self._streak) >= _SETTLED:
-            self._baseline, self._streak, self._side, self._is_named = self._streak, [], 0, False
+            self._former = (self._former or self._baseline) if self._is_worse else []
+            self._start_from(self._streak)
+        if self._is_repaired(new):
+            self._start_from(self._former)
+            self._former = []
         if not self._baseline:
-            self._baseline.append(new)
+            self._baseline += [] if was_named else [new]
             return Point(night, value)
         usual = self._range(self._baseline, new)
         self._place(new, usual)
@@ -159,13 +174,26 @@ class _Series:
         low, middle, high = (max(exp(each) - kind.offset, 0) for each in usual)
         return Point(night, value, Range(low, middle, high), changed if is_outside else None)
 
+    @property
+    def _is_worse(self) -> bool:
+        """Whether the streak is a regression."""
+        return (self._side > 0) != self._kind.is_more_better
+
+    def _start_from(self, baseline: list[_Sample]) -> None:
+        self._baseline, self._streak, self._side, self._is_named = baseline, [], 0, False
+
+    def _is_repaired(self, new: _Sample) -> bool:
+        if not self._former or self._range(self._former, new).side_of(new.level):
+            return False
+        return bool(self._range(self._baseline, new).side_of(new.level))
+
     def _place(self, new: _Sample, usual: Range) -> None:
         """Add a sample to the baseline, to the streak, or to a new streak."""
         side, streak = usual.side_of(new.level), self._streak
         if streak:
             recent = self._range(streak, new)
-            if side == self._side == recent.side_of(new.level):  # It is a second change.
-                self._night_before, self._streak, self._is_named = streak[-1].night, [new], False
+            if self._is_named and side == self._side == recent.side_of(new.level):
+                self._night_before, self._streak = streak[-1].night, [new]  # a second change
                 return
             # A value near the edge of the range must not end a streak, and so move its start.
             is_alike = abs(new.level - recent.centre) < abs(new.level - usual.centre)
@@ -176,11 +204,12 @@ class _Series:
             if not side and self._is_named and len(streak) > 1 and is_first_dip:
                 self._baseline.append(new)
                 return
-        self._baseline = sorted(self._baseline + streak)
+        if not (self._is_named and self._is_worse) and not any(each.was_named for each in streak):
+            self._baseline = sorted(self._baseline + streak)
         self._streak, self._side, self._is_named = [], side, False
         if side:
             self._begin_streak(new, halfway=(usual.median + new.level) / 2)
-        else:
+        elif not new.was_named:
             self._baseline.append(new)
 
     def _begin_streak(self, new: _Sample, halfway: float) -> None:
@@ -195,8 +224,7 @@ class _Series:
 
     def _is_clear(self) -> bool:
         """Whether the streak is unlikely to be chance."""
-        kind, last = self._kind, self._streak[-1]
-        is_worse = (self._side > 0) != kind.is_more_better
+        kind, last, is_worse = self._kind, self._streak[-1], self._is_worse
         if is_worse and not kind.is_erratic:
             return True
         if len(self._baseline) < _SETTLED or (kind.has_spikes and not is_worse):
@@ -234,7 +262,7 @@ def _unusual(nights: Sequence[Remembered], test: str, figure: str, point: Point)
         when += f" (commit {commit_text(first.commit, first.dirty)}{after})"
     return Unusual(
         test=test,
-        figure=figure,
+        figure=nights[-1].tests[test].source_of(figure),
         value=point.value,
         median=round(point.usual.median, 6),
         low=round(point.usual.low, 6),

@@ -11,9 +11,11 @@ from labrys.checkers.checker import Evidence, run_checker
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.assertions import Assertions
+from labrys.checkers.verdict import Verdict
 from labrys.control.errors import UsageError
-from labrys.control.judging._failures.known_bugs import accepted, known_bugs
+from labrys.control.judging._failures.known_bugs import Scope, accepted, known_bugs
 from labrys.control.judging._failures.names import named_failures
+from labrys.control.judging._failures.triage import Judgement, triage
 from labrys.control.spec.spec import read_project_defaults
 
 
@@ -93,11 +95,55 @@ def test_a_known_bug_covers_only_its_whole_name_and_the_outage_after_its_crash()
 def test_known_bugs_are_listed_beside_the_defaults(tmp_path, monkeypatch, file, text):
     monkeypatch.chdir(tmp_path)
     Path(file).write_text(text)
-    assert known_bugs() == ("linearizable:stale",)
+    assert [*known_bugs()] == ["linearizable:stale"]
     assert read_project_defaults()[1] == {"nodes": 3}
 
 
-@pytest.mark.parametrize("value", ["[linearizable]", "[error:no-space]", "[3]", "stale"])
+@pytest.mark.parametrize(
+    ("scope", "is_known"),
+    [
+        (Scope(tests=("set-*",)), True),
+        (Scope(tests=("set",)), False),
+        (Scope(faults=("power", "kill")), True),
+        (Scope(faults=("pause",)), False),
+        (Scope(faults=("none",)), False),
+        (Scope(tests=("other",), faults=("kill",)), False),
+    ],
+)
+@pytest.mark.parametrize(
+    ("file", "key"),
+    [("labrys.yaml", "known_bugs:"), ("pyproject.toml", "tool.labrys.known_bugs =")],
+)
+def test_an_entry_can_be_limited_to_tests_and_faults(
+    tmp_path, monkeypatch, file, key, scope, is_known
+):
+    monkeypatch.chdir(tmp_path)
+    Path(file).write_text(f"{key} []")
+    Path(file).write_text(f"{key} [{scope.entry('set-full:lost')}]")
+    checkers = {
+        "set-full": {"verdict": "invalid", "findings": [{"message": "", "kind": "lost"}]},
+        "coverage": {"verdict": "unknown", "data": {"kinds": {"pause": {"applied": 0}}}},
+    }
+    failures = named_failures({"name": "set-1", "faults": ["kill", "pause"], "checkers": checkers})
+    sorted_out = triage(Judgement(Verdict.INVALID, failures), known_bugs())
+    assert sorted_out.has_only_known_bugs == is_known
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        "[linearizable]",
+        "[error:no-space]",
+        "[3]",
+        "stale",
+        "{name: a:b}",
+        "[{tests: [a]}]",
+        "[{name: a:b, test: a}]",
+        "[{name: a:b, tests: []}]",
+        "[{name: a:b, faults: 3}]",
+        "[{name: a:b, faults: kill:leader}]",
+    ],
+)
 def test_what_is_not_the_name_of_one_bug_is_refused(tmp_path, monkeypatch, value):
     monkeypatch.chdir(tmp_path)
     Path("labrys.yaml").write_text(f"nodes: 3\nknown_bugs: {value}")

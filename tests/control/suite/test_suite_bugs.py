@@ -123,7 +123,7 @@ def ages(made: Summary) -> list[str | None]:
 
 def test_a_bug_is_new_or_has_its_first_day(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert ages(night(tmp_path, 1, invalid("a", CRASH))) == ["No earlier night to compare with"]
-    night(tmp_path, 2, result("a"))
+    night(tmp_path, 2, result("another test"))
     third = night(tmp_path, 3, invalid("b", CRASH.replace("12", "15")), invalid("c", STALE))
     assert ages(third) == [
         "New: not in 2 earlier nights",

@@ -26,11 +26,13 @@ from labrys.control.suite.junit import suite_junit_xml
 from labrys.control.suite.markdown import markdown
 from labrys.control.suite.plan import Shard, passes
 from labrys.control.suite.running import _owed
+from labrys.control.suite.summary import Skipped
 from labrys.control.viewer.app import make_app
 
 RELEASED = sorted(Path(__file__).parents[2].glob("released/stored/*/results/suites/suite"))
 A, B, C = ("a" * 40, "b" * 40, "c" * 40)
 STEADY = [10, 11, 9, 10, 12, 10]
+TIMEOUTS = {"p99_ms:read": 2, "p99_with_timeouts_ms:read": 2000, "timeouts:read": 0.1}
 OWN_SYSTEM = """
 from labrys.system import ProcessSystem
 
@@ -69,6 +71,17 @@ def timed(latency_ms, test="a", **changes):
         pytest.param("availability", [0.99] * 6 + [0.6], {6: 6}, id="outages"),
         pytest.param("recovery_s", [0.1] * 6 + [9], {6: 6}, id="slow recovery"),
         pytest.param("recovery_s", [0.1, 9, 0, 0.1, 0.1, 0.1, 8], {}, id="sometimes an election"),
+        pytest.param(
+            "recovery_s", [0] * 5 + [25, 0, 0, 25], {5: 5, 8: 8}, id="named, so not usual"
+        ),
+        pytest.param(
+            "downtime_s",
+            [2] * 5 + [25] * 7 + [2, 25],
+            dict.fromkeys(range(5, 10), 5) | {13: 13},
+            id="it settles, is fixed and returns",
+        ),
+        pytest.param("p99_ms", [*STEADY, 100, 20_000, 9e6], {8: 6}, id="ever worse"),
+        pytest.param("failover_s", [0.4, 0.5, 0.3, 0.4, 0.4, 2], {5: 5}, id="a slow election"),
     ],
 )
 def test_the_nights_that_name_a_figure_and_the_night_that_they_blame(figure, values, named):
@@ -106,6 +119,30 @@ def test_an_unusual_figure_is_named_first_with_its_night_and_fails_nothing(tmp_p
     assert told in index_page(made).partition("</section>")[0]
     assert [line.split()[0] for line in annotations(made)] == ["::warning"]
     assert made.exit_code == 0
+
+
+def test_a_named_night_widens_no_range_once_the_nights_before_it_are_forgotten(
+    tmp_path, monkeypatch
+):
+    monkeypatch.setattr("labrys.control.suite.changes.EARLIER_MAX", 7)
+    for day, seconds in enumerate([0] * 5 + [25] + [0] * 5 + [25], start=1):
+        made = night(tmp_path, day, result("a", figures={"longest_outage_s": seconds}))
+        assert bool(made.unusual) == bool(seconds)
+
+
+def test_timeouts_continue_the_trend_of_a_latency(tmp_path):
+    night(tmp_path, 1, timed(5))
+    made = night(tmp_path, 2, result("a", figures={"p50_with_timeouts_ms:read": 2000}))
+    assert [(it.figure, it.median) for it in made.unusual] == [("p50_with_timeouts_ms:read", 5)]
+
+
+def test_the_summary_shows_how_the_main_figures_have_moved(tmp_path):
+    for day, seconds in enumerate([0.4] * 5 + [3], start=1):
+        figures = {"failover_s": seconds, "p99_ms:read": 2, "p99_ms:write": 7}
+        made = night(tmp_path, day, result("a", figures=figures), commit=B if day == 6 else A)
+    assert "| a | **3 s (usually 0.4 s)** | 7 ms (usually 7 ms) |" in markdown(made)
+    chart = index_page(made).partition("<figure>")[2].partition("</figure>")[0]
+    assert all(f">{label}<" in chart for label in ("01-01", "01-06", A[:7], B[:7], "3 s"))
 
 
 def test_operations_that_slow_down_together_share_a_remark(tmp_path):
@@ -189,9 +226,42 @@ def test_a_stated_limit_fails_the_suite(limit, code):
     assert len([*annotations(made)]) == markdown(made).count("**Limit:**") == code
 
 
-def test_a_limit_that_could_not_be_checked_is_named():
-    made = summary(timed(5), limits={"a": {"max_memory_mib": 1}})
-    assert "max_memory_mib was not checked for a" in index_page(made)
+def test_a_limit_that_could_not_be_checked_makes_its_test_unknown(tmp_path):
+    made = night(tmp_path, 1, timed(5), limits={"a": {"max_memory_mib": 1}})
+    for text in (index_page(made), *annotations(made)):
+        assert "max_memory_mib was not checked for a" in text
+    assert (made.exit_code, b"a: max_memory_mib" in suite_junit_xml(made)) == (3, True)
+    assert night(tmp_path, 2, timed(5)).nights[0].tests["a"].verdict is Verdict.UNKNOWN
+
+
+@pytest.mark.parametrize(
+    ("runs", "limit", "code"),
+    [
+        ([{"is_partial": True}], {"max_memory_mib": 9}, 1),
+        ([{"is_partial": True}], {"max_memory_mib": 10}, 3),
+        ([{"is_partial": True}], {"min_rate": 99}, 3),
+        ([{}, {}, {"figures": {"memory_mib": 11}}], {"max_memory_mib": 10}, 1),
+        ([{"replaced_figures": [{"memory_mib": 11}]}], {"max_memory_mib": 10}, 1),
+        ([{}, {}, {"figures": {"rate": 1}}], {"max_memory_mib": 10, "min_rate": 50}, 0),
+        ([{"figures": TIMEOUTS}], {"max_p99_ms": 100}, 1),
+        ([{"figures": TIMEOUTS}], {"max_p99_ms": 5000}, 3),
+        ([{}, {}, {"figures": TIMEOUTS}], {"max_p99_ms": 100}, 0),
+    ],
+)
+def test_which_runs_count_against_a_limit(runs, limit, code):
+    usual = {"figures": {"memory_mib": 10, "rate": 50, "p99_ms:read": 2}}
+    made = summary(*(result("a", **usual | run) for run in runs), limits={"a": limit})
+    assert made.exit_code == code
+
+
+def test_neither_a_skipped_test_nor_a_limit_for_other_tests_spoils_a_night(tmp_path):
+    limits = "limits: [{max_recovery_s: 5, max_failover_s: 5}, {max_memory_mib: 1}]"
+    calm, kill = read(tmp_path, f"{SHORT}matrix: {{faults: [none, kill]}}\n{limits}").cells
+    assert calm._optional_limits == {"max_recovery_s", "max_failover_s"}
+    assert not kill._optional_limits
+    both = {test: {"max_recovery_s": 5} for test in ("a", "late")}
+    optional, skipped = {"a": ["max_recovery_s"]}, [Skipped("late", 1)]
+    assert summary(timed(5), limits=both, optional_limits=optional, skipped=skipped).exit_code == 0
 
 
 def test_the_last_limit_that_matches_a_test_applies(tmp_path):
@@ -262,6 +332,7 @@ def test_a_suite_records_its_commit_and_the_figures_of_runs_that_it_deletes(tmp_
     assert (done.returncode, found["counts"]["valid"], found["commit"]) == (1, 1, commit)
     assert "limit      a: the rate is " in done.stdout
     figures = {"rate", "p50_ms:read", "p99_ms:write", "availability", "recovery_s"}
+    figures |= {"downtime_s", "longest_outage_s", "slowest_recovery_s"}
     assert figures <= found["tests"]["a"]["figures"].keys()
 
 

@@ -1,0 +1,133 @@
+"""A bug is new, ongoing, gone or back."""
+
+import random
+
+import msgspec
+import pytest
+from tests.control.suite.suite_command import SHORT, Suite
+from tests.control.suite.suite_summaries import result, summary
+from tests.control.suite.test_suite_bugs import LOST, invalid, night
+
+from labrys.checkers.verdict import Verdict
+from labrys.control.suite._bugs import absent_bugs_of, bugs_of
+from labrys.control.suite._hunting import last_failures
+from labrys.control.suite.changes import with_changes
+from labrys.control.suite.markdown import markdown
+from labrys.control.suite.writing import write_summary
+
+RUNS = {
+    "F": invalid("a", LOST),
+    ".": result("a"),
+    "-": result("another test"),
+    "?": result("a", Verdict.UNKNOWN),
+    "k": result("a", Verdict.INVALID, known_bugs=[LOST], is_accepted=True),
+}
+
+
+def play(home, story, **changes):
+    """Yield the summary of each word's night, which has a run for each letter. `!` kills it."""
+    for day, word in enumerate(story.split(), start=1):
+        (folder := home / f"{day:03}Z-1").mkdir(parents=True)
+        fields = {"started_at": f"{day:03}T", "seed": day, "commit": f"c{day}"} | changes
+        runs = [RUNS[letter] for letter in word.rstrip("!")]
+        made = summary(*runs, **fields, finished="!" not in word)
+        if made.finished:
+            made = with_changes(made, folder)
+            if not all(bug.was_reported for bug in bugs_of(made)):
+                runs = [msgspec.structs.replace(run, bug_reports={LOST: "it"}) for run in runs]
+                made = msgspec.structs.replace(made, runs=runs)
+        write_summary(made, folder)
+        yield made
+
+
+def state(made):
+    found = [each.state for each in (*bugs_of(made), *absent_bugs_of(made)) if each.state]
+    return found[0] if found else "-"
+
+
+@pytest.mark.parametrize(
+    ("story", "states", "span", "has_report"),
+    [
+        (". F F", "- new ongoing", "c1..c2", False),
+        (". F . F", "- new not-seen back", "c3..c4", True),
+        (". F . F F", "- new not-seen back ongoing", "c3..c4", False),
+        (". F . F . F", "- new not-seen back not-seen back", "c5..c6", True),
+        (". FF FF .. .. FF", "- new ongoing gone - back", "c5..c6", True),
+        (". F - ? F", "- new - - ongoing", "c1..c2", False),
+        (". F.. ... .F.", "- new not-seen ongoing", "c1..c2", False),
+        (". F . . F . F", "- new not-seen not-seen back not-seen ongoing", "c1..c2", True),
+        (f". FF.... {'.' * 30} F", "- new gone back", "c3..c4", True),
+        (". F! F", "- - new", "c1..c2", True),
+        (". F! F! F F", "- - - new ongoing", "c1..c2", False),
+        (". F . F! F", "- new not-seen - back", "c3..c4", True),
+        (". F F! F", "- new - ongoing", "c1..c2", False),
+        (". FF ...! . F", "- new - gone back", "c4..c5", True),
+        (". F k k k k F", "- new - - - - ongoing", "c1..c2", False),
+    ],
+)
+def test_the_states_of_a_bug_and_what_its_last_night_gives(
+    tmp_path, story, states, span, has_report
+):
+    nights = [*play(tmp_path, story)]
+    (bug,) = bugs_of(nights[-1])
+    assert " ".join(map(state, nights)) == states
+    assert (bug.last_good.span, bool(bug.bug_report)) == (span, has_report)
+
+
+def test_a_bug_that_comes_and_goes_at_one_commit_was_never_away(tmp_path):
+    states = {state(made) for made in play(tmp_path, "F . . F . F", commit="c1")}
+    assert states == {"-", "not-seen", "ongoing"}
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_a_rare_bug_does_not_alternate_once_it_is_known_to_be_rare(tmp_path, seed):
+    rng = random.Random(seed)
+    story = " ".join("".join(rng.choices("F..", k=2)) for _ in range(15))
+    assert {state(made) for made in play(tmp_path, f"F. {story}")} == {"-", "not-seen", "ongoing"}
+
+
+def test_a_bug_keeps_its_commits_and_its_one_report_for_months(tmp_path, monkeypatch):
+    monkeypatch.setattr("labrys.control.suite.changes.EARLIER_MAX", 3)
+    bugs = [bug for made in play(tmp_path, "." + " F. .." * 6) for bug in bugs_of(made)]
+    assert {(bug.since, bug.last_good.span, bug.bug_report) for bug in bugs[1:]} == {
+        ("002", "c1..c2", None)
+    }
+
+
+def test_a_failure_outside_a_limited_entry_is_not_blamed_on_the_known_bug(tmp_path):
+    *_, last = play(tmp_path, ". F k k F", known_bugs=[LOST])
+    assert bugs_of(last)[0].last_good.span == "c4..c5"
+
+
+def test_a_killed_night_does_not_hide_the_seeds_that_failed_before_it(tmp_path):
+    assert len([*play(tmp_path, "FF F -!")]) == 3
+    assert len(last_failures(tmp_path / "004Z-1", 4, {})) == 1
+
+
+def test_the_summary_begins_with_what_has_happened_to_each_bug(tmp_path):
+    night(tmp_path, 1, *[invalid("a", LOST)] * 4, result("b"), commit="c1")
+    made = night(tmp_path, 2, result("a"), invalid("b", "logs:panic"), commit="c2")
+    new, gone = [line for line in markdown(made).partition("###")[0].splitlines() if "**" in line]
+    assert new.startswith("- **New:** mydb: about logs:panic in b. First seen at commit c2.")
+    assert gone.startswith(f"- **Gone:** mydb: {LOST} was absent from ")
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("flaw", "code"),
+    [("bug: early-ack", 0), ("workload_options: {consistency: stale}", 1)],
+    ids=["it needs the fault", "it needs none"],
+)
+def test_the_suggested_entry_accepts_only_a_bug_that_needs_its_fault(
+    tmp_path, monkeypatch, flaw, code
+):
+    monkeypatch.chdir(tmp_path)
+    plan = "[{at_s: 0.5, hold_s: 2, kind: partition, options: {shapes: [isolate-leader]}}]"
+    test = f"name: a, seed: 1, rate: 150, time_limit: 3, no_invariants: true, fault_plan: {plan}"
+    suite = Suite(tmp_path, f"{SHORT}include: [{{{test}, {flaw}}}]")
+    assert suite.run("--to-the-end", "--shrink", "1s").returncode == 1
+    entries = [entry for bug in suite.summary()["bugs"] for entry in bug["known_entries"]]
+    assert all(entry.endswith('tests: ["a"], faults: ["partition"]}') for entry in entries)
+    (tmp_path / "labrys.yaml").write_text(f"known_bugs: [{', '.join(entries)}]")
+    done = suite.run("--shrink", "1s")
+    assert (done.returncode, "also fails without faults" in done.stdout) == (code, bool(code))
