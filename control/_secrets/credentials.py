@@ -37,6 +37,10 @@ _PLAIN_CHARS_MIN: Final = 10
 """Of a value that could be an ordinary word or number."""
 _PLAIN: Final = re.compile(r"[A-Z]?[a-z]+|[A-Z]+|[\d.]+")
 _WORDS: Final = re.compile(r"[a-z]+([-_ .,:/][a-z]+){0,2}")
+_LONG_PART: Final = re.compile(r"[\w+-]{12,}", re.ASCII)
+_CHANGE: Final = re.compile(r"[a-z](?=[A-Z])|[a-zA-Z](?=\d)|\d(?=[a-zA-Z])")
+_CHANGES_MIN: Final = 4
+"""How often a random text switches between digits, capitals and small letters."""
 
 URL_PASSWORD: Final = re.compile(r"""(://[^\s/:@"']*:)([^\s/"']+)(?=@)""")
 TOKEN: Final = re.compile(
@@ -60,9 +64,22 @@ def is_setting(name: str, value: str) -> bool:
     An example is `token_refresh=on-demand`. A password may be made of words too, so the name must
     leave room for doubt.
     """
+    return is_doubtful_name(name) and is_wordlike(value)
+
+
+def is_doubtful_name(name: str) -> bool:
+    """Whether a name could be that of ordinary data, as `object_key` could."""
     words = _words_of(name)
-    is_doubtful = not _SURELY_SECRET.search(words) or bool(_ABOUT_PASSWORDS.search(words))
-    return is_doubtful and is_wordlike(value)
+    return not _SURELY_SECRET.search(words) or bool(_ABOUT_PASSWORDS.search(words))
+
+
+def random_parts(value: str) -> list[str]:
+    """Return the parts of a value that look generated, such as the token in a webhook's URL."""
+    return [
+        part
+        for part in _LONG_PART.findall(value)
+        if len(_CHANGE.findall(part)) >= _CHANGES_MIN or re.search(r"[^\W_]{20}", part)
+    ]
 
 
 def is_distinctive(value: str) -> bool:

@@ -11,7 +11,7 @@ the test is shrunk. Checkers see no labels at all; see `store/_files/originals.p
 import json
 import os
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cache, lru_cache
 from typing import IO, Any, Final
 from urllib.parse import quote
@@ -30,7 +30,13 @@ MARK: Final = "[masked:"
 LABEL: Final = re.compile(r"\[masked:([^\]\s]+)\]")
 _VALUE: Final = r"""[^\s"'\\,;&<>(){}\[\]]+"""
 _QUOTE: Final = r"""\\?["']"""
-_PASSWORD: Final = r"(?:password|passwd|secret|api[_-]?key|(?:access|auth|api)[_-]token)"
+_PASSWORD: Final = (
+    r"(?:passw(?:or)?d|passphrase|secret|(?:api|secret|private|signing|access)[_-]?key"
+    r"|(?:access|auth|api|refresh)[_-]token)"
+)
+_KEY_SIGNS: Final = tuple(
+    f"{kind}{gap}key" for kind in ("api", "private", "signing", "access") for gap in ("", "_", "-")
+)
 _AFTER: Final = rf"({_VALUE})(?![^\s\"'\\,;&<>)}}\]])"
 _BY_CONTEXT: Final = {
     signs: re.compile(f"({before}){_AFTER}", re.IGNORECASE)
@@ -41,7 +47,7 @@ _BY_CONTEXT: Final = {
         ("cookie",): rf"cookie(?:{_QUOTE})?: ?(?:{_QUOTE})?[\w.-]+=",
         # A short token is more likely that of a lock, which a reader needs to see.
         ("token",): rf"token(?:=| is |{_QUOTE}: ?){_QUOTE}(?=[\w.+/=-]{{16}})",
-        ("passw", "secret", "apikey", "api_key", "api-key", "_token", "-token", "token="): (
+        ("passw", "passphrase", "secret", *_KEY_SIGNS, "_token", "-token", "token="): (
             rf"{_PASSWORD}(?:=(?:{_QUOTE})?|(?:{_QUOTE})?(?:: ?| is ){_QUOTE})"
             r"|[?&]token=|x-api-key: "
         ),
@@ -64,6 +70,9 @@ _HEAD_CHARS: Final = 6
 _LONG_HEAD_CHARS: Final = 16
 """How much of it is masked whatever follows."""
 _SHAPE_BYTES_MAX: Final = 500
+_NEEDS_QUOTING: Final = re.compile(r"[^\w@%+=:,./\n-]", re.ASCII)
+_QUOTED_SIGNS: Final = r"(?:&#?\w{2,6};|\\u[0-9a-f]{4}|%[0-9A-F]{2}|[^A-Za-z0-9\n]){1,400}?"
+"""What punctuation can become in a shell, SQL, JSON, XML or a URL, however often it is quoted."""
 
 _labels: dict[str, str] = {}
 """By each spelling of a known credential."""
@@ -97,7 +106,7 @@ def learn_value(name: str, value: str) -> None:
             suffixes = ("", *(f"#{number}" for number in range(2, len(taken) + 2)))
             labels = (f"{MARK}{name}{suffix}]" for suffix in suffixes)
             known[spelling] = next(label for label in labels if label not in taken)
-    _known.cache_clear()
+    _forget_patterns()
 
 
 def keep_visible(text: str) -> None:
@@ -107,7 +116,7 @@ def keep_visible(text: str) -> None:
     _public.add(text)
     for value in [value for value in _labels if value in text]:
         _visible[value] = _labels.pop(value)
-        _known.cache_clear()
+        _forget_patterns()
 
 
 def is_public(value: str) -> bool:
@@ -117,7 +126,7 @@ def is_public(value: str) -> bool:
 
 def labels_in(text: str) -> dict[str, str]:
     """Return the known credentials of a text with their labels, for another process to `adopt`."""
-    found = (value for value in _labels if value in text)
+    found = (value for value in [*_labels] if value in text)
     return {each: _labels[each] for value in found for each in _spellings(value) if each in _labels}
 
 
@@ -128,7 +137,7 @@ def adopt(labels: Mapping[str, str]) -> None:
     _public.clear()
     _examined.clear()
     _labels.update(labels)
-    _known.cache_clear()
+    _forget_patterns()
 
 
 def is_known(value: str) -> bool:
@@ -168,6 +177,10 @@ def with_labels(text: str) -> str:
 
 def without_known(text: str) -> str:
     """Return a message without the known credentials, which it may have cut short."""
+    for sign, pattern, label in _requoted():
+        for found in {*pattern.findall(text)} if sign in text else ():
+            if not any(found in value and value in text for value in [*_labels]):
+                text = text.replace(found, label)
     # Many URLs begin alike.
     return without(with_labels(text), {v: it for v, it in [*_labels.items()] if "://" not in v})
 
@@ -199,7 +212,7 @@ def without(text: str, labels: Mapping[str, str]) -> str:
 
 def may_have_credential(text: str) -> bool:
     """Whether masking could change a text. This is much faster than masking it."""
-    return _has_sign(text) or _has_known_head(text)
+    return _has_sign(text) or _has_known_sign(text)
 
 
 def line_may_have_credential(line: bytes) -> bool:
@@ -208,14 +221,14 @@ def line_may_have_credential(line: bytes) -> bool:
         return may_have_credential(line.decode(errors="replace"))
     if _shape_has_sign(line.translate(None, b"0123456789")):
         return True
-    return bool(_labels) and _has_known_head(line.decode(errors="replace"))
+    return bool(_labels) and _has_known_sign(line.decode(errors="replace"))
 
 
 def may_change(log: str) -> bool:
     """Whether masking could change a long part of a log. Most have URLs, but no credential."""
     from labrys.checkers.run._logs.skim import possibly_in  # see `masked_json`
 
-    words = possibly_in(log, {*_SIGNS, *(value[:_HEAD_CHARS] for value in [*_labels])})
+    words = possibly_in(log, {*_SIGNS, *_known_signs()})
     lower = log.lower()
     return any(
         URL_PASSWORD.search(log) if word == "://" else word.lower() in lower for word in words
@@ -227,24 +240,27 @@ def masked(text: str) -> str:
     return Masker().text(text)
 
 
-def masked_json(encoded: bytes) -> Any:
-    """Return decoded JSON without the credentials in its strings."""
+def masked_json(encoded: bytes, sent: Iterable[str] = ()) -> Any:
+    """Return decoded JSON without the credentials in its strings. For `sent`, see `Masker`."""
     import msgspec  # not at the top, so that `labrys --help` answers at once
 
     data = msgspec.json.decode(encoded)
     if not may_have_credential(text := encoded.decode()):
         return data
     taken = (int(name) for name in LABEL.findall(text) if name.isdecimal() and len(name) < 10)
-    return with_strings(data, Masker(first_number=max(taken, default=0) + 1).text)
+    return with_strings(data, Masker(max(taken, default=0) + 1, sent).text)
 
 
 class Masker:
     """Masks one file or stream, in which a credential has the same number throughout."""
 
-    def __init__(self, first_number: int = 1) -> None:
+    def __init__(self, first_number: int = 1, sent: Iterable[str] = ()) -> None:
+        """`sent` has strings that are known to be the test's own data."""
         self._first_number = first_number
         self._numbered: dict[str, str] = {}
-        self._sent: set[str] = set()
+        self._sent = {*sent}
+        for text in [*self._sent]:
+            self.sent(text)
 
     def text(self, text: str) -> str:
         """Mask a message, in which a credential may have been cut short."""
@@ -290,6 +306,9 @@ class Masker:
         if not may_have_credential(text):
             return text
         text = with_labels(text)
+        for sign, pattern, _ in _requoted():
+            if sign in text:
+                text = pattern.sub(lambda found: self._label(found[0]), text)
         lower = text.lower()
         if any(sign in lower for sign in _TOKEN_SIGNS):
             text = TOKEN.sub(lambda found: self._label(found[0]), text)
@@ -342,8 +361,8 @@ def _shape_has_sign(shape: bytes) -> bool:
     return _has_sign(shape.decode(errors="replace"))
 
 
-def _has_known_head(text: str) -> bool:
-    return any(value[:_HEAD_CHARS] in text for value in [*_labels])
+def _has_known_sign(text: str) -> bool:
+    return any(map(text.__contains__, _known_signs()))
 
 
 def _spellings(value: str) -> Iterator[str]:
@@ -359,6 +378,31 @@ def _known() -> re.Pattern[str]:
     values = sorted(_labels, key=len, reverse=True)
     patterns = (rf"(?<![\d.]){v}(?![\d.])" if v.isdecimal() else re.escape(v) for v in values)
     return re.compile("|".join([LABEL.pattern, *patterns]))
+
+
+@cache
+def _requoted() -> list[tuple[str, re.Pattern[str], str]]:
+    """Return the longest word, pattern and label of each credential that quoting can rewrite."""
+    found = []
+    for value, label in [*_labels.items()]:
+        words = re.findall("[A-Za-z0-9]+", value)
+        if _NEEDS_QUOTING.search(value) and is_distinctive("".join(words)):
+            pattern = re.compile(_QUOTED_SIGNS.join(words))
+            if not any(map(pattern.search, [label, *_public])):
+                found.append((max(words, key=len), pattern, label))
+    return found
+
+
+@cache
+def _known_signs() -> set[str]:
+    """Return strings of which every text with a known credential has at least one."""
+    heads = (value if "://" in value else value[:_HEAD_CHARS] for value in [*_labels])
+    return {*heads, *(sign for sign, _, _ in _requoted())}
+
+
+def _forget_patterns() -> None:
+    for each in (_known, _requoted, _known_signs):
+        each.cache_clear()
 
 
 def _in_json(text: str) -> str:

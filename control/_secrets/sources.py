@@ -2,13 +2,13 @@
 
 import os
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
 from typing import Final
 
-from labrys.control._secrets import env_file, masking
+from labrys.control._secrets import env_file, masking, variables
 from labrys.control._secrets.files import has_secret_name, is_private_key
 
 _BYTES_MAX: Final = 64 << 10
@@ -28,6 +28,7 @@ def learn_environment(*folders: Path) -> None:
     with suppress(OSError):  # the current directory was removed
         masking.keep_visible(os.getcwd())
     masking.learn(os.environ)
+    variables.watch_lookups()
     for pattern in _ENV_FILES:  # `.env` comes first, so its labels get no suffix.
         for folder in dict.fromkeys((Path(), *folders)):
             with suppress(OSError):  # it is another user's
@@ -35,7 +36,7 @@ def learn_environment(*folders: Path) -> None:
                     _learn_variables(file)
 
 
-def learn_own_code(code: Iterable[Path], read: Iterable[str]) -> None:
+def learn_own_code(code: Sequence[Path], read: Iterable[str]) -> None:
     """Learn what a test's Python files have `read` when they were loaded, but not their own text.
 
     A run stores that text anyway, and the test needs its values on every machine.
@@ -44,6 +45,7 @@ def learn_own_code(code: Iterable[Path], read: Iterable[str]) -> None:
         masking.keep_visible(_content(file).decode(errors="replace"))
     files = [file for file in map(Path, sorted(read)) if "site-packages" not in file.parts]
     learn_files(files)
+    variables.learn_named(files=[*code, *files])
     for file in (file for file in files if file.suffix in _DATA):
         finder = masking.Masker()
         finder.value(_content(file).decode(errors="replace"))

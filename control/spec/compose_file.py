@@ -11,6 +11,7 @@ from labrys.control._compose import contents
 from labrys.control._compose.mounts import bound_paths, unescaped
 from labrys.control._compose.project import Project, project_of
 from labrys.control._secrets import masking, sources
+from labrys.control._secrets.variables import learn_named
 from labrys.control.choices import check_choice
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.environments.docker import compose
@@ -42,6 +43,7 @@ def cluster_of(spec: Spec) -> Cluster | None:
         return Cluster(entries, files[0].parent if files else None, None, ports)
     model = _started(files, entries, spec.without)
     _learn_secrets(model)
+    learn_named(files=files)
     where = " with ".join(dict.fromkeys(map(str, files)))
     for name in model["services"]:
         is_node = name in _services_of(entries)
@@ -68,6 +70,7 @@ def _learn_secrets(model: Model) -> None:
         variables = service.get("environment")
         if isinstance(variables, Mapping):
             masking.learn({name: unescaped(value) for name, value in variables.items()})
+            learn_named(" ".join(variables))
         for path in bound_paths(service):
             sources.learn_mounted(path)
     for secret in (model.get("secrets") or {}).values():

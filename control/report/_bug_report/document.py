@@ -10,14 +10,16 @@ import msgspec
 from labrys.checkers._support.fault_effects import EFFECTS
 from labrys.checkers.run._facts.notes import notes_of
 from labrys.checkers.verdict import Verdict
-from labrys.control._secrets.masking import MARK, masked, masked_json, with_labels
+from labrys.control._secrets.masking import MARK, masked, masked_json, without, without_known
+from labrys.control._secrets.requests import Secrets
+from labrys.control._secrets.variables import learn_named
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import UsageError
 from labrys.control.report._bug_report.case import SMALL_CASE, Case, case_of
 from labrys.control.report._bug_report.markup import code, fenced, names
 from labrys.control.report._bug_report.power import power_failures
 from labrys.control.report._bug_report.promise import expected, promise, symptom
-from labrys.control.report._bug_report.selection import distinct_findings
+from labrys.control.report._bug_report.selection import distinct_findings, sent_by
 from labrys.control.report._bug_report.set_up import set_up, versions
 from labrys.control.report._bug_report.steps import Steps
 from labrys.control.spec._project.sources import _members
@@ -53,11 +55,14 @@ def report_of(run: RunFiles, chosen: Case | None = None) -> str:
         is_unchecked = verdict is None and run.read_as is not None
         advice = "add --model or --workload" if is_unchecked else "use --format html instead"
         raise UsageError(f"{run.path}: a bug report needs a violation, but {state}; {advice}")
-    # Earlier releases masked nothing. Masking comes before quoting, which would hide a secret.
-    case = msgspec.convert(
-        masked_json(msgspec.json.encode(chosen or case_of(run, *findings[0]))), Case, str_keys=True
-    )
-    return with_labels("\n\n".join(_blocks(run, case))) + "\n"
+    sources = {name: text.decode(errors="replace") for name, text, _ in _members(run.path)}
+    # Earlier releases masked less. Masking comes before quoting, which would hide a secret.
+    learn_named("\n".join(sources.values()))
+    case = chosen or case_of(run, *findings[0])
+    secrets = Secrets(sent := sent_by(case.operations))
+    case = msgspec.convert(masked_json(msgspec.json.encode(case), sent), Case, str_keys=True)
+    text = "\n\n".join(_blocks(run, case, sources, secrets))
+    return without(without_known(text), secrets.found()) + "\n"
 
 
 def where_observed(run: RunFiles) -> str:
@@ -69,13 +74,12 @@ def where_observed(run: RunFiles) -> str:
     return " ".join(filter(None, [f"The failure was observed {place}.", tried]))
 
 
-def _blocks(run: RunFiles, case: Case) -> Iterator[str]:
-    sources = {name: text.decode(errors="replace") for name, text, _ in _members(run.path)}
+def _blocks(run: RunFiles, case: Case, sources: dict[str, str], secrets: Secrets) -> Iterator[str]:
     steps = Steps(case)
     headline, _, details = _with_steps(case.finding.message, steps).partition("\n")
     instructions = [
         "## Set-up",
-        *set_up(run, case, sources),
+        *set_up(run, case, sources, secrets),
         "## Steps to reproduce",
         *steps.blocks(),
     ]
@@ -87,9 +91,10 @@ def _blocks(run: RunFiles, case: Case) -> Iterator[str]:
     if any(MARK in block for block in instructions):
         yield "Credentials are masked. Replace each label in square brackets with your own value."
     yield "## Versions"
-    yield "\n".join(f"- {line}" for line in versions(run, case, sources)) or "None were recorded."
+    lines = versions(run, case, sources, secrets)
+    yield "\n".join(f"- {line}" for line in lines) or "None were recorded."
     yield "## Promise"
-    yield from promise(run, case, sources)
+    yield from promise(run, case, sources, secrets)
     yield from instructions
     yield "## Expected result"
     yield expected(case, steps.numbers.get(case.finding.moment or -1))

@@ -8,8 +8,8 @@ from contextlib import suppress
 from typing import Final
 
 from labrys.control._secrets.masking import hides_known
+from labrys.control._secrets.requests import Secrets
 from labrys.control._transcript.traffic import MESSAGE_BYTES_MAX, Exchange
-from labrys.control.report._bug_report.secrets import Secrets
 from labrys.control.report._diagram import postgres, resp
 from labrys.control.store._files.transcript import Request
 
@@ -34,7 +34,7 @@ def request_of(exchange: Exchange, secrets: Secrets) -> Request | None:
             return None
         response = _described(exchange.response) or _as_text(exchange.response)
         return Request(
-            *where, _cut(secrets.text(text), _REQUEST_CHARS_MAX), _cut(secrets.text(response))
+            *where, _cut(secrets.payload(text), _REQUEST_CHARS_MAX), _cut(secrets.payload(response))
         )
     fields, body = _parts(exchange.request)
     headers, login = [], ""
@@ -47,14 +47,14 @@ def request_of(exchange: Exchange, secrets: Secrets) -> Request | None:
         if not is_default and name.lower() not in _LEFT_TO_CURL:
             headers.append((name, secrets.header(name, value)))
     is_withheld = hides_known("", io.BytesIO(body))
-    masked = "" if is_withheld else secrets.text(body.decode(errors="surrogateescape"))
+    masked = "" if is_withheld else secrets.payload(body.decode(errors="surrogateescape"))
     response, server = _http_response(exchange.response)
     return Request(
         *where,
         body=masked.encode(errors="surrogateescape").decode("latin-1"),
-        response=_cut(secrets.text(response)),
+        response=_cut(secrets.payload(response)),
         method=start[1].decode(),
-        target=secrets.text(start[2].decode(errors="replace")),
+        target=secrets.payload(start[2].decode(errors="replace")),
         headers=tuple(headers),
         login=login,
         is_cut=is_withheld or len(exchange.request) >= MESSAGE_BYTES_MAX,

@@ -9,9 +9,9 @@ from typing import Final
 
 from labrys.checkers import kinds
 from labrys.checkers.run.errors import FAILED_ASSERT
+from labrys.control._secrets.requests import Secrets
 from labrys.control.report._bug_report.case import Case
 from labrys.control.report._bug_report.markup import code, fenced, names
-from labrys.control.report._bug_report.secrets import Secrets
 from labrys.control.store.run_files import RunFiles
 
 _BY_CHECKER: Final = {
@@ -87,7 +87,9 @@ def symptom(case: Case) -> str:
     return f"the {names([case.checker])} check finds {what}"
 
 
-def promise(run: RunFiles, case: Case, sources: Mapping[str, str]) -> Iterator[str]:
+def promise(
+    run: RunFiles, case: Case, sources: Mapping[str, str], secrets: Secrets
+) -> Iterator[str]:
     """Yield the promise in words, and in the test's own code if that states it."""
     yield _BY_CHECKER.get(case.checker, f"The system passes the check {code(case.checker)}.")
     check = run.results.checkers.get(case.checker)
@@ -104,7 +106,7 @@ def promise(run: RunFiles, case: Case, sources: Mapping[str, str]) -> Iterator[s
     own = (text for name, text in sources.items() if PurePath(name).name in files)
     if methods := [method for text in own for method in _methods(text, wanted)]:
         yield "This is the relevant code of the test:"
-        yield fenced(Secrets().source("\n\n".join(methods)), "python")
+        yield fenced(secrets.source("\n\n".join(methods)), "python")
 
 
 def expected(case: Case, step: int | None) -> str:

@@ -2,7 +2,7 @@
 
 import math
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any, Final, NamedTuple
 
 import msgspec
@@ -13,6 +13,7 @@ from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import Operation
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.verdict import Finding, Verdict
+from labrys.control._secrets.masking import with_strings
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
@@ -65,6 +66,14 @@ def operations_of(run: RunFiles) -> Iterator[Operation]:
 def last_event(operation: Operation) -> Op:
     """Return the completion of an operation, or else its invocation."""
     return operation.completion or operation.invoke
+
+
+def sent_by(operations: Iterable[Operation]) -> set[str]:
+    """Return the strings in the keys and arguments of these operations."""
+    sent: dict[str, str] = {}
+    for each in operations:
+        with_strings([each.key, each.invoke.value], lambda text: sent.setdefault(text, text))
+    return {*sent}
 
 
 def events_of(finding: Finding) -> set[int]:

@@ -9,11 +9,11 @@ from typing import Final
 from labrys.checkers.run._logs.marks import without_time
 from labrys.checkers.text import counted
 from labrys.control._secrets.masking import masked
+from labrys.control._secrets.requests import Secrets
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.node_names import by_role
 from labrys.control.report._bug_report.case import Case
 from labrys.control.report._bug_report.markup import code, fenced, names
-from labrys.control.report._bug_report.secrets import Secrets
 from labrys.control.report._bug_report.shell import Shell
 from labrys.control.report.labels import cut
 from labrys.control.spec._project.tested import read_tested
@@ -37,7 +37,9 @@ _SETTINGS: Final = {
 }
 
 
-def versions(run: RunFiles, case: Case, sources: Mapping[str, str]) -> Iterator[str]:
+def versions(
+    run: RunFiles, case: Case, sources: Mapping[str, str], secrets: Secrets
+) -> Iterator[str]:
     """Yield a line for everything that identifies the tested programs."""
     logs = RunDirectory(run.path).node_logs()
     for node, *_ in by_role([*logs]).values():
@@ -61,11 +63,13 @@ def versions(run: RunFiles, case: Case, sources: Mapping[str, str]) -> Iterator[
     for field, title in _SETTINGS.items():
         if value := run.spec.get(field):
             pairs = value.items() if isinstance(value, dict) else ()
-            settings = map(code, Secrets().command([f"{name}={its}" for name, its in pairs]))
+            settings = map(code, secrets.command([f"{name}={its}" for name, its in pairs]))
             yield f"{title}: {', '.join(settings) or code(value)}"
 
 
-def set_up(run: RunFiles, case: Case, sources: Mapping[str, str]) -> Iterator[str]:
+def set_up(
+    run: RunFiles, case: Case, sources: Mapping[str, str], secrets: Secrets
+) -> Iterator[str]:
     """Yield the instructions for starting the system, as Markdown."""
     transcript, shell = case.transcript, Shell(case.transcript.nodes)
     if not backend_of(run.results.environment).has_network:
@@ -96,7 +100,7 @@ def set_up(run: RunFiles, case: Case, sources: Mapping[str, str]) -> Iterator[st
     for node, group in groupby(sorted(steps, key=due_ns), lambda each: getattr(each, "node", "")):
         own = [*group]
         if on_node := [each for each in own if isinstance(each, Action)]:
-            yield from _files(node, on_node, unshown, shell)
+            yield from _files(node, on_node, unshown, shell, secrets)
             yield from _commands(node, on_node, case)
         requests = (each for each in own if isinstance(each, Request))
         for (host, port), alike in groupby(requests, lambda each: (each.host, each.port)):
@@ -115,7 +119,7 @@ def _nodes(case: Case, shell: Shell) -> Iterator[str]:
 
 
 def _files(
-    node: str, actions: list[Action], unshown: dict[str, str], shell: Shell
+    node: str, actions: list[Action], unshown: dict[str, str], shell: Shell, secrets: Secrets
 ) -> Iterator[str]:
     """Name the uploaded files, and show the short ones. Each source is shown only once."""
     paths = (word for each in actions if each.kind == "upload" for word in each.words)
@@ -128,7 +132,7 @@ def _files(
     }
     for name in files:
         if 0 < len(source := unshown.pop(name, "")) <= _SOURCE_CHARS_MAX:
-            texts[name] = Secrets().source(source)
+            texts[name] = secrets.source(source)
     for name, text in texts.items():
         yield f"This is {code(name)}:"
         yield fenced(

@@ -9,11 +9,16 @@ from msgspec.structs import replace
 
 from labrys.checkers.live.long_history import LongHistory
 from labrys.control._secrets.masking import masked_json
+from labrys.control._secrets.requests import Secrets
 from labrys.control._transcript.traffic import Exchange, Traffic
 from labrys.control.report._bug_report.attribution import by_operation
 from labrys.control.report._bug_report.messages import request_of
-from labrys.control.report._bug_report.secrets import Secrets
-from labrys.control.report._bug_report.selection import distinct_findings, operations_of, select
+from labrys.control.report._bug_report.selection import (
+    distinct_findings,
+    operations_of,
+    select,
+    sent_by,
+)
 from labrys.control.store._files.transcript import TRANSCRIPT, Action, Request, Transcript
 from labrys.control.store.run_directory import write_atomically
 from labrys.control.store.run_files import read_run
@@ -23,9 +28,13 @@ _REQUESTS_MAX: Final = 50
 """The limit for one operation, which may poll, and for the set-up."""
 
 
-def write_transcript(run_dir: Path, notes: Transcript, traffic: Traffic) -> None:
-    """Add the requests to the `notes` of a run that has been judged, and write the file."""
-    wanted, secrets = _of_findings(run_dir, notes, traffic.exchanges()), Secrets()
+def write_transcript(run_dir: Path, notes: Transcript, traffic: Traffic) -> dict[str, str]:
+    """Add the requests to the `notes` of a run that has been judged, and write the file.
+
+    Returns the labels of the values that only the transcript has shown to be credentials.
+    """
+    wanted, sent = _of_findings(run_dir, notes, traffic.exchanges())
+    secrets = Secrets(sent)
     set_up = _without_health_checks(traffic.of_set_up)
 
     def requests(exchanges: Iterable[Exchange]) -> list[Request]:
@@ -41,21 +50,23 @@ def write_transcript(run_dir: Path, notes: Transcript, traffic: Traffic) -> None
         )
 
     masked()  # A token may appear in a response before a header shows that it is a secret.
-    content = masked_json(msgspec.json.encode(masked()))
+    content = masked_json(msgspec.json.encode(masked()), sent)
     write_atomically(run_dir / TRANSCRIPT, msgspec.json.encode(content))
+    return secrets.found()
 
 
 def _of_findings(
     run_dir: Path, notes: Transcript, exchanges: list[Exchange]
-) -> dict[int, list[Exchange]]:
+) -> tuple[dict[int, list[Exchange]], set[str]]:
+    """Return the exchanges of the operations behind the findings, and the data that those send."""
     if not exchanges:
-        return {}
+        return {}, set()
     run = read_run(run_dir, with_logs=False)
     count = 1 if isinstance(run.ops, LongHistory) else _FINDINGS_MAX  # Each one reads it again.
     findings = distinct_findings(run.results)[:count]
-    calls = {each.call for _, finding in findings for each in select(run, finding).operations}
+    calls = {each.call: each for _, finding in findings for each in select(run, finding).operations}
     found = by_operation(exchanges, operations_of(run), notes.nodes)
-    return {call: found[call] for call in sorted(calls) if found.get(call)}
+    return {call: found[call] for call in sorted(calls) if found.get(call)}, sent_by(calls.values())
 
 
 def _without_health_checks(exchanges: list[Exchange]) -> list[Exchange]:

@@ -15,7 +15,6 @@ import msgspec
 from labrys.checkers.run._preload import Preloaded
 from labrys.control._messaging.first_requests import send_first_requests
 from labrys.control._own_errors.watch import ErrorWatch
-from labrys.control._secrets.sources import learn_files
 from labrys.control.clients.guarded import assert_has
 from labrys.control.environments.base import on_nodes, side_by_side
 from labrys.control.heal.leftovers import remove_leftovers
@@ -33,7 +32,7 @@ from labrys.control.run._diagnostics.leaders import LeaderWatch
 from labrys.control.run._diagnostics.log_files import LogFiles
 from labrys.control.run._diagnostics.packets import PacketCapture
 from labrys.control.run._diagnostics.resource_watch import ResourceWatch
-from labrys.control.run._diagnostics.tested import files_read_by, record_tested
+from labrys.control.run._diagnostics.tested import learn_secrets_of, record_tested
 from labrys.control.run._diagnostics.transcriber import Transcriber
 from labrys.control.run.stage import make_stage
 from labrys.control.spec._project.secret_options import with_secrets
@@ -159,7 +158,7 @@ class Deployment:
         env.provision()
         self.has_nodes = True
         system.install_all()
-        learn_files(sorted(files_read_by(system)))
+        learn_secrets_of(system)
         self._log_files.begin()
         if scenario.spec.capture_packets:
             self._capture.begin()

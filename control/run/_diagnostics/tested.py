@@ -5,6 +5,8 @@ import shutil
 from contextlib import suppress
 from pathlib import Path
 
+from labrys.control._secrets.sources import learn_files
+from labrys.control._secrets.variables import learn_named
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.environments.scripts import search_path
 from labrys.control.errors import LabrysError
@@ -31,6 +33,7 @@ def record_tested(run_dir: Path, spec: Spec, system: ProcessSystem) -> None:
         in_place = [file for part in parts for file in _in_place(part)]
         used = [*in_place, *map(Path, sorted(read)), *mounted]
         used += _with_imports([file for part in parts for file in part._client_files()])
+        learn_named(files=used)
         programs = {path: its for part in parts for path, its in _on_node(part, used).items()}
         write_tested(run_dir, spec, used, programs=programs, images=images)
 
@@ -38,6 +41,13 @@ def record_tested(run_dir: Path, spec: Spec, system: ProcessSystem) -> None:
 def files_read_by(system: ProcessSystem) -> set[str]:
     """Return the files of this machine that a system's file or its `install` has read."""
     return system._files_read.union(*_read_before.values(), *own_file._read.values())
+
+
+def learn_secrets_of(system: ProcessSystem) -> None:
+    """Learn the secret files that an installed system has read, and the variables that it names."""
+    read = sorted(files_read_by(system))
+    learn_files(read)
+    learn_named(files=map(Path, read))
 
 
 def _no_containers() -> tuple[dict[str, str], list[Path]]:

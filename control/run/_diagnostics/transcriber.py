@@ -5,6 +5,7 @@ from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
 from typing import Any, Final
 
+from labrys.control._secrets.variables import learn_named
 from labrys.control._transcript.socket_tap import tapped
 from labrys.control._transcript.traffic import Traffic
 from labrys.control.node_names import role_of
@@ -58,8 +59,11 @@ class Transcriber:
                 self._traffic.end_set_up()
         self._locate_nodes()
 
-    def write(self, run_dir: Path) -> None:
-        """Store the transcript, with the requests that belong to the run's findings."""
+    def write(self, run_dir: Path) -> dict[str, str]:
+        """Store the transcript, with the requests that belong to the run's findings.
+
+        Returns the labels of the credentials that were found in it.
+        """
         from labrys.control.report._bug_report.transcribing import write_transcript
 
         failures = tuple(self._world._power_failures if self._world else ())
@@ -69,11 +73,12 @@ class Transcriber:
             later_starts=(*self._later_starts,),
             power_failures=failures,
         )
-        write_transcript(run_dir, notes, self._traffic)
+        return write_transcript(run_dir, notes, self._traffic)
 
     def _note(self, node: str, kind: Any, words: Iterable[str]) -> None:
         action = Action(self._stage.clock_ns(), node, kind, tuple(map(str, words)))
         self._actions.append(action)
+        learn_named(" ".join(action.words))
         if kind == "start":
             self._commands[node] = action.words
         # A user's configuration may have passwords that labrys cannot recognize.

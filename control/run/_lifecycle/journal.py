@@ -73,6 +73,13 @@ class Journal:
             if seconds_as is not None:
                 self.timings[seconds_as] = (clock_ns() - began_ns) / 1e9
 
+    def reopen(self) -> None:
+        """Continue in the file that has replaced the log."""
+        with suppress(OSError):
+            fresh = Path(self._log.name).open("a", buffering=1)  # noqa: SIM115 (`close` ends it)
+            self.close()
+            self._log = fresh
+
     def close(self) -> None:
         """Close the log. Later lines are only shown."""
         with suppress(OSError):

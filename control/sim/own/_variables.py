@@ -4,25 +4,23 @@ import os
 import re
 import sys
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
-from functools import lru_cache
 from pathlib import Path
 from typing import Final
 
 from labrys.control._secrets import variables
-from labrys.control._secrets.files import is_program
 from labrys.control.sim.own._from_host import is_of_machine
 from labrys.control.sim.own.zygote import ONE_THREAD
 from labrys.control.store._provenance.imports import is_installed, with_imported
 
 _SIMULATED: Final = frozenset({"HOME", "PATH", "TMPDIR", "TZ", *ONE_THREAD})
 _INTERPRETERS: Final = re.compile(r"(ba|da|z)?sh|env|node|java|perl|php|ruby|bun|deno|python[\d.]*")
-_WORD: Final = re.compile(rb"\w+")
 
 
 def asked_for(name: str | None) -> dict[str, str]:
     """Return the variable that the clients' program reads, or those that it may look through."""
     if name is None:
+        for each in _portable_names():
+            variables.learn_read(each, is_listed=True)
         return {each: os.environ[each] for each in _portable_names()}
     return variables.given_to_client([name])
 
@@ -31,11 +29,8 @@ def named_by(command: Sequence[str], files: Sequence[Path]) -> dict[str, str]:
     """Return the variables whose names are in a `client_command`, or in the files that it runs."""
     own = [file for file in files if not _INTERPRETERS.fullmatch(file.name)]
     own += with_imported(file for file in own if file.suffix == ".py")
-    names, words = tuple(_portable_names()), {*re.findall(r"\w+", " ".join(command))}
-    for file in own:
-        with suppress(OSError):  # starting it will report that
-            words |= _names_in(file, file.stat().st_mtime_ns, names)
-    return variables.given_to_client(name for name in names if name in words)
+    names = variables.named_in(tuple(_portable_names()), " ".join(command), own)
+    return variables.given_to_client(names)
 
 
 def packages_that_read_variables(system_file: Path) -> set[str]:
@@ -56,12 +51,3 @@ def packages_that_read_variables(system_file: Path) -> set[str]:
 
 def _portable_names() -> Iterator[str]:
     return (name for name in sorted(os.environ.keys() - _SIMULATED) if not is_of_machine(name))
-
-
-@lru_cache(maxsize=64)
-def _names_in(file: Path, _modified_ns: int, names: tuple[str, ...]) -> frozenset[str]:
-    content = file.read_bytes()
-    if is_program(file) and not content.startswith(b"#!"):
-        # Compilers put strings side by side, where only a long name is unlikely to be an accident.
-        return frozenset(name for name in names if "_" in name and os.fsencode(name) in content)
-    return frozenset(names).intersection(map(os.fsdecode, _WORD.findall(content)))

@@ -3,9 +3,11 @@
 import hashlib
 import json
 import os
+import re
 import shutil
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -26,6 +28,7 @@ _LOG_FOLDERS: Final = ("nodes", "services")
 _LEDGER: Final = "faults.jsonl"
 _RECORDS: Final = ("clients.log", "losses.jsonl", "messages.jsonl", "roles.jsonl")
 """Files that no verdict rests on."""
+_JSON_STRING: Final = re.compile(r'"(?:[^"\\\n]|\\.)*"(:)?')
 _PIECE_BYTES: Final = 1 << 20
 
 
@@ -94,6 +97,35 @@ def mask_logs(run_dir: Path) -> bool:
     return has_changed
 
 
+def mask_also(run_dir: Path, labels: Mapping[str, str]) -> bool:
+    """Mask further values in a run that has been judged, and note their labels for its results.
+
+    A value that the test itself has sent stays, because a replay must send it again. Returns
+    whether any file had one of the others. Raises OSError.
+    """
+    history = run_dir / HISTORY
+    labels = {**labels}
+    for piece in _pieces(history) if labels else ():
+        if any(value in piece for value in labels):
+            sent = "".join(line for line in piece.split("\n") if '"type":"invoke"' in line)
+            labels = {value: label for value, label in labels.items() if value not in sent}
+    labels |= {json.dumps(value, ensure_ascii=False)[1:-1]: it for value, it in labels.items()}
+
+    def hide(text: str) -> str:
+        quoted = masking.quoted_in(text, labels)
+        lines = (masking.without(line, quoted) for line in text.split("\n"))
+        return "\n".join(lines) if quoted else text
+
+    has_changed = False
+    records = (run_dir / name for name in (CALLS, "run.log", *_RECORDS))
+    for file in (history, *records, *_logs(run_dir)) if labels else ():
+        if stored_path(file).is_file() and any(hide(piece) != piece for piece in _pieces(file)):
+            _rewrite(file, partial(_in_strings, hide) if file.suffix == ".jsonl" else hide)
+            has_changed = True
+    originals.note_labels(run_dir, labels if has_changed else {})
+    return has_changed
+
+
 def mask_file(file: Path) -> None:
     """Mask a file in place, unless it has no credential. Raises OSError."""
     if _has_credential(file):
@@ -124,6 +156,11 @@ def remove_secret_files(folder: Path) -> None:
             is_hidden = masking.hides_known(file.name, content)
         if is_hidden or is_secret(file, folder) or any(map(masking.has_known, _pieces(file))):
             file.unlink()
+
+
+def _in_strings(change: Callable[[str], str], lines: str) -> str:
+    """Change the strings in JSON lines, but neither numbers nor the names of fields."""
+    return _JSON_STRING.sub(lambda found: found[0] if found[1] else change(found[0]), lines)
 
 
 def _unpack(file: Path) -> bool:

@@ -1,7 +1,10 @@
 """What is masked, what is not, and that masking keeps values apart."""
 
+import html
+import itertools
 import json
 import re
+import shlex
 from pathlib import Path
 
 import pytest
@@ -12,7 +15,7 @@ from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control._secrets import masking, sources
 from labrys.control._secrets.masking import Masker, masked
-from labrys.control._secrets.variables import given_to_client
+from labrys.control._secrets.variables import given_to_client, learn_named
 from labrys.control.errors import UsageError
 from labrys.control.judging._failures.names import failures_of
 from labrys.control.sim.own._variables import named_by
@@ -48,6 +51,7 @@ def nothing_known(tmp_path, monkeypatch):
         '{"headers": "{\\"Authorization\\": \\"Token DUMMY-1\\"}"}',
         "host=db password=DUMMY-1 user=app",
         '{"api_key": "DUMMY-1"}',
+        "{'secret_key': 'DUMMY-1'}",
         "GET /orders?token=DUMMY-1&page=2",
         "Cookie: session=DUMMY-1; theme=dark",
         "assert ok, where password is 'DUMMY-1' and token is 'DUMMY-0123456789abc'",
@@ -100,7 +104,14 @@ def test_a_known_value_is_masked_however_it_is_written():
 
 @pytest.mark.parametrize(
     ("value", "is_masked"),
-    [("DUMMY-4711", True), ("lost-write", False), ("http://10.0.0.1:8000", False), ("5", False)],
+    [
+        *(
+            (value, True)
+            for value in ("DUMMY-4711", "qZrXkLmNpTaW", "https://a.invalid/p/5f2c-91ab")
+        ),
+        *((value, False) for value in ("lost-write", "http://10.0.0.1:8000", "5", "v3.5.12-rc1")),
+        pytest.param(__file__, False, id="file"),
+    ],
 )
 def test_what_a_client_reads_is_masked_under_any_name_if_it_is_unusual(
     value, is_masked, monkeypatch
@@ -108,6 +119,25 @@ def test_what_a_client_reads_is_masked_under_any_name_if_it_is_unusual(
     monkeypatch.setenv("SHOP_LOGIN", value)
     assert given_to_client(["SHOP_LOGIN", "NOT_SET"]) == {"SHOP_LOGIN": value}
     assert masked(value) == ("[masked:SHOP_LOGIN]" if is_masked else value)
+
+
+def test_a_variable_counts_as_read_if_a_script_names_it(monkeypatch):
+    values = {"SHOP_SEAT": "ann:x8Kq2Lm9Zt4b", "UNREAD": "DUMMY-2a", "SHOP_COMMIT": "4f2a09c1"}
+    for name, value in values.items():
+        monkeypatch.setenv(name, value)
+    learn_named("start $SHOP_SEAT ${SHOP_COMMIT}")
+    assert masked(" ".join(values.values())) == "[masked:SHOP_SEAT] DUMMY-2a 4f2a09c1"
+    assert masking.LABEL.fullmatch(masked("x8Kq2Lm9Zt4b"))
+
+
+@pytest.mark.parametrize("value", ["x7'DUMMY", 'a"b$c\\DUMMY&1', "'DUMMY 2'"])
+def test_a_known_value_is_masked_however_often_it_is_quoted(value):
+    masking.learn({"PASSWORD": value})
+    quoters = (shlex.quote, json.dumps, lambda text: text.replace("'", "''"))
+    for first, second, third in itertools.product((html.escape, *quoters), quoters, quoters):
+        text, masker = third(second(first(value))), Masker()
+        assert "DUMMY" not in masked(text) + masker.value(text)
+        assert masker.restored(masker.value(text)) == text
 
 
 def test_a_numeric_secret_does_not_damage_other_numbers():

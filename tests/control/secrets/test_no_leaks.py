@@ -2,22 +2,31 @@
 
 import base64
 import contextlib
+import io
 import re
 import shutil
 import subprocess
 import sys
-import zipfile
 import zlib
 from pathlib import Path
 
 import pytest
+from tests.ci_runner import Runner
 from tests.control.hunt.dask_cluster import DaskCluster
 from tests.whole_runs import labrys
+
+from labrys.control._secrets import compressed
 
 pytestmark = pytest.mark.integration(needs="native")
 
 SYSTEM = ("--system", "./leaky.py", "--system-option", "database=pg://app:DUMMY-in-url@db/shop")
 SHORT = ("--time-limit", "1", "--rate", "40", "--seed", "1")
+PLANTED = {
+    "PING_URL": "https://ping.example.invalid/DUMMY-5f2c-91ab-7e3d",
+    "ROOT_PASSWORD": "a'DUMMY\"$root",
+    "SEAT": "DUMMY-seat-7",
+    "TENANT_OPTION": "DUMMYx8Kq2Lm9Zt4",
+}
 FIXTURE_TEST = """
 import pytest
 
@@ -33,7 +42,7 @@ def test_stock(cluster):
 def project(tmp_path, monkeypatch):
     (project := tmp_path / "shop").mkdir()
     monkeypatch.chdir(project)
-    for name in ("leaky.py", "leaky_service.py"):
+    for name in ("leaky.py", "leaky_service.py", "tenant.py", "tenant_service.py"):
         shutil.copy(Path(__file__).with_name(name), name)
     Path(".env").write_text("DB_PASSWORD=DUMMY-in-dotenv\n")
     Path("server.key").write_text("DUMMY-key-file\n")
@@ -45,9 +54,8 @@ def project(tmp_path, monkeypatch):
 def contents(file):
     """Yield the bytes of a file, and all that is packed into it."""
     yield (data := file.read_bytes())
-    if zipfile.is_zipfile(file):
-        with zipfile.ZipFile(file) as archive:
-            yield from map(archive.read, archive.namelist())
+    if format_ := compressed.format_of(file.name, data):
+        yield b"".join(compressed.unpacked(io.BytesIO(data), format_))
     for text in re.findall(rb"[A-Za-z0-9+/]{200,}={0,2}", data):
         with contextlib.suppress(ValueError, zlib.error):
             yield zlib.decompress(base64.b64decode(text), wbits=47)
@@ -102,6 +110,27 @@ def test_a_finding_is_replayed_drawn_and_shrunk(tmp_path, monkeypatch):
     (name,) = re.findall(r"environment variable (\w+)", without_leak("replay", found, code=2))
     monkeypatch.setenv(name, "DUMMY-in-url")
     assert "identical to" in without_leak("replay", found, code=1)
+
+
+@pytest.mark.integration(needs="netns")
+def test_nothing_that_a_generated_job_uploads_has_a_variable_of_the_test(monkeypatch):
+    for name, value in PLANTED.items():
+        monkeypatch.setenv(name, value)
+    Path("tenant-nightly.yaml").write_text(
+        "test: {system: ./tenant.py, time_limit: 1, rate: 40}\nmatrix: {env: [netns, sim]}\n"
+    )
+    assert "kept" in without_leak("new", "tenant", "--ci", "github", code=0)
+    runner = Runner("github", Path.cwd())
+    runner.secrets, runner.effort = PLANTED, "--seed 1"
+    night = runner.night()
+    assert (night.code, "DUMMY" in night.log) == (1, False), night.log
+    assert files_with(b"DUMMY", night.folder.parent) == []
+    assert "[masked:session_id]" in night.file("summary.md")
+    transcripts = [file.read_text() for file in night.artifact.rglob("transcript.json")]
+    assert len(transcripts) >= 2
+    for text in (*transcripts, next(night.artifact.rglob("bug-report.md")).read_text()):
+        assert {*re.findall(r"masked:(\w+)", text)} == {*PLANTED, "session_id"}
+        assert "?object_key=scans/p1.png" in text
 
 
 def test_the_pytest_fixture():

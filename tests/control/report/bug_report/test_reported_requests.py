@@ -15,11 +15,11 @@ from labrys.checkers.history import Operation
 from labrys.checkers.op import Op, OpType
 from labrys.control._own_errors.origin import is_raised_by_mistake
 from labrys.control._secrets import masking
+from labrys.control._secrets.requests import Secrets
 from labrys.control._transcript.socket_tap import tapped
 from labrys.control._transcript.traffic import MESSAGE_BYTES_MAX, Exchange, Traffic
 from labrys.control.report._bug_report.attribution import by_operation
 from labrys.control.report._bug_report.messages import request_of
-from labrys.control.report._bug_report.secrets import Secrets
 from labrys.control.report._bug_report.shell import Shell
 from labrys.control.run._diagnostics.transcriber import Transcriber
 from labrys.control.spec.spec import Spec
@@ -107,6 +107,13 @@ def test_a_known_secret_is_masked_in_other_encodings():
 def test_ordinary_data_is_not_masked():
     found = request(post("Idempotency-Key: a1-b2-c3", body := '{"key": "k1", "token": 7}'))
     assert (found.headers, found.body) == ((("Idempotency-Key", "a1-b2-c3"),), body)
+
+
+def test_a_request_keeps_the_data_of_the_test_but_not_a_generated_key():
+    body = (
+        '{"s3_key": "a/9f3c2b7e41d0", "order_key": "o-17", "password": "drawn-1", "shop_key": "%s"}'
+    )
+    assert Secrets({"drawn-1"}).payload(body % "x8Kq2Lm9Zt4b") == body % "[masked:shop_key]"
 
 
 def test_a_secret_has_one_label_in_commands_and_requests():

@@ -1,18 +1,26 @@
 """Masks the credentials in requests and commands.
 
 A bug report is meant to be published, so this goes further than the masking of a history: any
-value is masked whose header, field or flag is named like a credential.
+value is masked whose header, field or flag is named like a credential. The test's own data
+stays visible, because the reader has to send it again.
 """
 
 import base64
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from typing import Final
 from urllib.parse import unquote_plus
 
 from labrys.control._secrets import masking
-from labrys.control._secrets.credentials import is_distinctive, is_secret_name, is_setting
+from labrys.control._secrets.credentials import (
+    is_distinctive,
+    is_doubtful_name,
+    is_secret_name,
+    is_setting,
+    is_wordlike,
+    random_parts,
+)
 
 _FIRST_NUMBER: Final = 101
 """The lower numbers stand for other values in the history and the logs."""
@@ -35,31 +43,54 @@ _UNQUOTED: Final = (
 """Each matches a name and its value: in JSON, a form, a script, SQL or a Redis command."""
 _NO_SECRET: Final = re.compile(r"(?i)true|false|yes|no|on|off|none|null|\d{1,3}|\$\{?[A-Z_]+\}?")
 _SCHEME: Final = re.compile(r"(?i)(?:bearer|basic|token|digest) +")
+_OF_LOGIN: Final = re.compile(r"(?i)auth|session|cookie|pass|pw|dsn|token|secret|credential")
+_OF_DATA: Final = re.compile(
+    r"(?i)(object|s3|blob|file|row|item|record|entry|message|document|parent|source|target|dest"
+    r"|destination|range|hash|start|end|next|last|evaluated|lookup)[_-]?key$"
+    r"|(next|lock|lease|cursor)[_-]?token$"
+)
 
 
 class Secrets:
     """Gives a value the same label everywhere, once it has been seen under a secret name."""
 
-    def __init__(self) -> None:
-        self._masker = masking.Masker(_FIRST_NUMBER)
+    def __init__(self, sent: Collection[str] = ()) -> None:
+        """`sent` has the keys and arguments of the test's operations."""
+        self._sent = sent
+        self._masker = masking.Masker(_FIRST_NUMBER, sent)
         self._labels: dict[str, str] = {}
 
-    def text(self, text: str) -> str:
-        """Mask a URL, a body, a script or a message."""
-        text = re.sub(r"[^\s&=?/]+", _without_encoded, masking.with_labels(text))
+    def text(self, text: str, *, is_payload: bool = False) -> str:
+        """Mask a script, or the payload of a request or response, which is mostly plain data."""
+        text = re.sub(r"[^\s&=?/]+", _without_encoded, masking.without_known(text))
         text = re.sub(r"[A-Za-z0-9+/]{8,}={0,2}", _without_base64, text)
-        return self._by_name(text, _QUOTED + _UNQUOTED)
+        return self._by_name(text, _QUOTED + _UNQUOTED, is_payload=is_payload)
+
+    def payload(self, text: str) -> str:
+        """Mask the URL or body of a request, or a response."""
+        return self.text(text, is_payload=True)
+
+    def found(self) -> dict[str, str]:
+        """Return the labels of the values so far that can be masked wherever they appear."""
+        return {
+            value: label
+            for value, label in (self._masker.guessed() | self._labels).items()
+            if is_distinctive(value)
+            and masking.MARK not in value
+            and not (is_wordlike(value) and masking.is_public(value))
+            and not any(value in each for each in self._sent)
+        }
 
     def source(self, text: str) -> str:
         """Mask Python code, in which only a string can be a credential."""
-        return self._by_name(masking.with_labels(text), _QUOTED)
+        return self._by_name(masking.with_labels(text), _QUOTED, is_payload=True)
 
     def header(self, name: str, value: str) -> str:
         """Mask the value of a header."""
         if name.lower() == "cookie":
             pairs = re.findall(r"\s*([^=;]+=)?([^;]+)", value)
             return "; ".join(key + self.label("cookie", its) for key, its in pairs)
-        if not _is_secret(name, value):
+        if not _is_secret(name, value) or _OF_DATA.search(name):
             return self.text(value)
         scheme = found[0] if (found := _SCHEME.match(value)) else ""
         return scheme + self.label(name, value.removeprefix(scheme))
@@ -77,23 +108,31 @@ class Secrets:
 
     def label(self, name: str, value: str) -> str:
         """Return the label of a value that is certainly a credential."""
-        if masking.LABEL.fullmatch(known := masking.with_labels(value)):
+        if masking.LABEL.fullmatch(known := masking.without_known(value)) or value in self._sent:
             return known
         name = re.sub(r"[^\w.-]", "_", name.lower().strip("-"))
         if f"{masking.MARK}{name}]" in self._labels.values():
             name += f"-{len(self._labels) + 1}"
         return self._labels.setdefault(value, f"{masking.MARK}{name}]")
 
-    def _by_name(self, text: str, patterns: Sequence[str]) -> str:
+    def _by_name(self, text: str, patterns: Sequence[str], *, is_payload: bool) -> str:
+        def if_secret(found: re.Match[str]) -> str:
+            name, value = found.groups()
+            if not _is_secret(name, value) or (is_payload and _is_data(name, value)):
+                return found[0]
+            return found[0].removesuffix(value) + self.label(name, value)
+
         for pattern in patterns:
-            text = re.sub(pattern, self._if_secret, text)
+            text = re.sub(pattern, if_secret, text)
         distinctive = {value: it for value, it in self._labels.items() if is_distinctive(value)}
         return self._masker.text(masking.without(text, distinctive))
 
-    def _if_secret(self, found: re.Match[str]) -> str:
-        if not _is_secret(found[1], found[2]):
-            return found[0]
-        return found[0].removesuffix(found[2]) + self.label(found[1], found[2])
+
+def _is_data(name: str, value: str) -> bool:
+    """Whether a field has ordinary data, although its name could be that of a credential."""
+    if _OF_DATA.search(name):
+        return True
+    return is_doubtful_name(name) and not _OF_LOGIN.search(name) and not random_parts(value)
 
 
 def _is_secret(name: str, value: str) -> bool:
