@@ -6,17 +6,19 @@ timing of threads and network differs, so results may too.
 A run that ended at its first violation ends so again.
 """
 
+import re
 import shlex
 from collections.abc import Callable, Mapping, Sequence
 from itertools import zip_longest
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 import click
 import msgspec
 
 from labrys.checkers.formats._packed import open_lines
 from labrys.checkers.verdict import Verdict
+from labrys.control._secrets.masking import LABEL
 from labrys.control.choices import check_choice
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import UsageError
@@ -30,6 +32,9 @@ from labrys.control.spec.spec import ENVIRONMENTS, Spec
 from labrys.control.store._files.digests import first_difference, read_digests
 from labrys.control.store.plans import faults_in, operations_in, time_limit_of
 from labrys.control.store.run_directory import SHRUNK, RunDirectory, find_run
+
+_WRITER: Final = re.compile(r'(?<="observed":\{)"labrys":\{"release":[^{}]*\},?')
+"""The first line of a ledger names the release that wrote it."""
 
 
 def replay_and_print(reference: str, runs_dir: Path, env: str | None, *, as_json: bool) -> int:
@@ -175,9 +180,21 @@ def _different_line(before: RunDirectory, after: RunDirectory) -> str | None:
         old_count = new_count = 0
         with open_lines(one) as old_lines, open_lines(other) as new_lines:
             for old, new in zip_longest(old_lines, new_lines, fillvalue=b""):
-                if old and new and old.rstrip(b"\r\n") != new.rstrip(b"\r\n"):
+                if old and new and old != new and not _is_same_event(old, new):
                     return f"{one.name} from line {old_count + 1} on"
                 old_count, new_count = old_count + bool(old), new_count + bool(new)
         if old_count != new_count:
             return f"{one.name} has {new_count} lines, not {old_count}"
     return None
+
+
+def _is_same_event(old: bytes, new: bytes) -> bool:
+    """Whether two lines differ only in the release that wrote them, or in what is masked."""
+    one, other = (_WRITER.sub("", each.decode(errors="replace").rstrip()) for each in (old, new))
+    one, other = (each.replace(',"observed":{}', "") for each in (one, other))
+    plain, masked = sorted((one, other), key=lambda line: len(LABEL.findall(line)))
+    if len(LABEL.findall(plain)) == len(LABEL.findall(masked)):
+        return plain == masked
+    first, *parts = map(re.escape, LABEL.split(masked)[::2])
+    pattern = first + "".join(rf'(?>(?:[^"\\]|\\.)+?{part})' for part in parts)
+    return re.fullmatch(pattern, plain) is not None

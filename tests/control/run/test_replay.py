@@ -187,6 +187,26 @@ def test_a_difference_is_told_with_its_line(runs_dir: Path, tmp_path: Path) -> N
     assert f"has {len(lines) - 1} lines, not {len(lines)}" in compared(run, other)
 
 
+@pytest.mark.parametrize(
+    ("rest", "is_same"),
+    [
+        ('"a x-1 b","observed":{"labrys":{"release":"0.3.0","format":1}}', True),
+        ('"a x-1 b"', True),
+        ('"a [masked:token] b"', True),
+        ('"a [masked:token] c"', False),
+        ('"a x-1 b","observed":{"labrys":{"release":"0.5.0","format":1},"n1":1}', False),
+    ],
+)
+def test_neither_the_release_nor_masking_is_compared(tmp_path, rest, is_same) -> None:
+    now = '"a x-1 b","observed":{"labrys":{"release":"0.5.0","format":1}}'
+    runs = RunDirectory(tmp_path / "old"), RunDirectory(tmp_path / "new")
+    for run, fields in zip(runs, (rest, now), strict=True):
+        run.path.mkdir()
+        run.history.touch()
+        run.ledger.write_text(f'{{"error":{fields}}}\n')
+    assert compared(*runs).startswith("identical") is is_same
+
+
 def test_what_cannot_be_replayed_is_refused(runs_dir: Path, tmp_path: Path) -> None:
     (tmp_path / "history.jsonl").write_text("")
     done = labrys("replay", str(tmp_path))
