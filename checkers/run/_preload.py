@@ -16,6 +16,10 @@ from labrys.checkers.history import History
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 
 NAME: Final = "preload"
+KEYS_FROM: Final = 500_000_000
+"""Keys have the usual form, because some clients parse them. No workload gets this far."""
+SAMPLE: Final = 17
+"""The write whose request a bug report shows. This number is unlikely to be in it by chance."""
 _SHOWN_MAX: Final = 5
 
 
@@ -45,6 +49,17 @@ class Preloaded(msgspec.Struct, frozen=True):
     read_error: str | None = None
     """The last error, if some keys could not be read."""
     mismatches: tuple[Mismatch, ...] = ()
+
+
+def key_of(number: int) -> str:
+    """Return the key that a write sets to its number."""
+    return f"k{KEYS_FROM + number}"
+
+
+def example_of(finding: Finding, facts: Preloaded) -> Mismatch | None:
+    """Return the last read that a finding of this checker lists."""
+    alike = [one for one in facts.mismatches if (one.found is None) == (finding.kind == kinds.LOST)]
+    return alike[:_SHOWN_MAX][-1] if alike else None
 
 
 def preloaded_in(checkers: Mapping[str, CheckResult]) -> Preloaded:

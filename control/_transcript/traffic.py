@@ -36,6 +36,8 @@ class Exchange:
     answered_ns: int | None = None
     """When the last part of the response arrived."""
     is_kept: bool = True
+    is_probe: bool = False
+    """Whether a health check of the set-up has sent it."""
 
 
 class Traffic:
@@ -43,6 +45,9 @@ class Traffic:
 
     def __init__(self, clock_ns: Callable[[], int]) -> None:
         self.of_set_up: list[Exchange] = []
+        self.of_preload: list[Exchange] = []
+        self.probed: set[str] = set()
+        """The nodes whose health is being checked during the set-up."""
         self._exchanges: deque[Exchange] = deque()
         self._clock_ns = clock_ns
         self._lock = threading.RLock()  # A finalizer may send while its thread is in here.
@@ -62,6 +67,7 @@ class Traffic:
                 self._connections += 1
                 connection = self._connections if last is None else last.connection
                 last = Exchange(self._clock_ns(), host, port, connection, process)
+                last.is_probe = bool(self.probed)
                 self._exchanges.append(last)
                 self._size_bytes += _OVERHEAD_BYTES
             last.request += self._admitted(last, data[: MESSAGE_BYTES_MAX - len(last.request)])
@@ -77,7 +83,9 @@ class Traffic:
 
     def end_set_up(self) -> None:
         """Never drop the exchanges so far, because they may have created a schema or a user."""
-        self.of_set_up = [each for each in self.exchanges() if each.response][-_SET_UP_MAX:]
+        answered = [each for each in self.exchanges() if each.response]
+        others = [each for each in answered[:-_SET_UP_MAX] if not each.is_probe]
+        self.of_set_up = others[-_SET_UP_MAX:] + answered[-_SET_UP_MAX:]
 
     def exchanges(self) -> list[Exchange]:
         """Return the exchanges, oldest first."""

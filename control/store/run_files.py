@@ -95,6 +95,12 @@ def read_run(path: Path, *, with_logs: bool = True) -> RunFiles:
     )
 
 
+def _with_logs(run: RunFiles) -> RunFiles:
+    """Add the logs to a run that was read without them."""
+    logs = run.logs or _read_logs(run.path / "nodes", run.zero, run.faults, [])
+    return msgspec.structs.replace(run, logs=logs)
+
+
 class LongLedger:
     """The faults of a long run, read whenever needed."""
 

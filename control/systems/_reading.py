@@ -38,7 +38,10 @@ def actions_noted(listener: Callable[..., None]) -> Iterator[None]:
 
 
 def note_action(node: str, kind: str, words: Iterable[str]) -> None:
-    """Note an upload, a script or a start for a bug report; see `store._files.transcript`."""
+    """Note an upload, a script or a start for a bug report; see `store._files.transcript`.
+
+    The kinds `probe` and `probed` enclose a health check, which the report leaves out.
+    """
     for listener in _action_listeners[-1:]:
         listener(node, kind, words)
 

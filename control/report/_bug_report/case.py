@@ -10,9 +10,12 @@ import msgspec
 
 from labrys.checkers.history import Operation
 from labrys.checkers.run._facts.losses import PowerLoss
+from labrys.checkers.run._preload import Preloaded, preloaded_in
 from labrys.checkers.verdict import Finding
 from labrys.control.nemesis.ledger import _read_losses
+from labrys.control.report._bug_report.roles import leader_changes
 from labrys.control.report._bug_report.selection import Fault, log_lines, select, select_faults
+from labrys.control.store._files.roles import RoleChange
 from labrys.control.store._files.transcript import TRANSCRIPT, Transcript, read_optional
 from labrys.control.store.run_directory import LEDGER, write_atomically
 from labrys.control.store.run_files import RunFiles, read_run
@@ -38,6 +41,8 @@ class Case(msgspec.Struct, frozen=True):
     log: list[str]
     transcript: Transcript
     version: int = 1
+    leaders: list[RoleChange] = []
+    preloaded: Preloaded = Preloaded()
 
 
 def case_of(run: RunFiles, checker: str, finding: Finding, cause: str = "") -> Case:
@@ -46,6 +51,7 @@ def case_of(run: RunFiles, checker: str, finding: Finding, cause: str = "") -> C
     faults, omitted_faults = select_faults(run, selection)
     numbers = {fault.planned.id for fault in faults}
     transcript = read_optional(run.path / TRANSCRIPT, Transcript) if run.path.is_dir() else None
+    times = [*(each.invoke.time for each in selection.operations), *(f.began_ns for f in faults)]
     return Case(
         checker,
         finding,
@@ -58,6 +64,8 @@ def case_of(run: RunFiles, checker: str, finding: Finding, cause: str = "") -> C
         [loss for loss in _read_losses(run.path / LEDGER) if loss.fault in numbers],
         log_lines(run, finding, _LINES_BEFORE, _LINES_AFTER),
         transcript or Transcript(),
+        leaders=leader_changes(run, min(times, default=0), selection.until_ns),
+        preloaded=preloaded_in(run.results.checkers),
     )
 
 

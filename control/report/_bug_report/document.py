@@ -16,12 +16,15 @@ from labrys.control._secrets.variables import learn_named
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import UsageError
 from labrys.control.report._bug_report.case import SMALL_CASE, Case, case_of
+from labrys.control.report._bug_report.machines import machines_of
 from labrys.control.report._bug_report.markup import code, fenced, names
 from labrys.control.report._bug_report.power import power_failures
 from labrys.control.report._bug_report.promise import expected, promise, symptom
 from labrys.control.report._bug_report.selection import distinct_findings, sent_by
-from labrys.control.report._bug_report.set_up import set_up, versions
+from labrys.control.report._bug_report.set_up import set_up
+from labrys.control.report._bug_report.shell import Shell
 from labrys.control.report._bug_report.steps import Steps
+from labrys.control.report._bug_report.versions import versions
 from labrys.control.spec._project.sources import _members
 from labrys.control.store._files.real_tries import read_real_tries
 from labrys.control.store._files.transcript import read_optional
@@ -75,11 +78,12 @@ def where_observed(run: RunFiles) -> str:
 
 
 def _blocks(run: RunFiles, case: Case, sources: dict[str, str], secrets: Secrets) -> Iterator[str]:
-    steps = Steps(case)
+    shell = Shell(case.transcript.nodes, machines_of(run, case))
+    steps = Steps(case, shell)
     headline, _, details = _with_steps(case.finding.message, steps).partition("\n")
     instructions = [
         "## Set-up",
-        *set_up(run, case, sources, secrets),
+        *set_up(run, case, sources, secrets, shell),
         "## Steps to reproduce",
         *steps.blocks(),
     ]
@@ -92,7 +96,7 @@ def _blocks(run: RunFiles, case: Case, sources: dict[str, str], secrets: Secrets
         yield "Credentials are masked. Replace each label in square brackets with your own value."
     yield "## Versions"
     lines = versions(run, case, sources, secrets)
-    yield "\n".join(f"- {line}" for line in lines) or "None were recorded."
+    yield "\n".join(f"- {line}" for line in lines)
     yield "## Promise"
     yield from promise(run, case, sources, secrets)
     yield from instructions

@@ -4,6 +4,7 @@ import base64
 import io
 import re
 import zlib
+from collections.abc import Iterator
 from contextlib import suppress
 from typing import Final
 
@@ -19,6 +20,7 @@ _REQUEST_LINE: Final = re.compile(rb"([A-Z]+) (\S+) HTTP/1\.\d\r\n")
 _STATUS_LINE: Final = re.compile(rb"HTTP/1\.\d (\d{3}[ -~]*)\r\n")
 _SQL_QUERY: Final = re.compile(rb"Q\0...([^\0]*)\0", re.DOTALL)
 _CHUNK: Final = re.compile(rb"(?:\r\n)?([0-9a-fA-F]{1,8})[^\r]*\r\n")
+_VERSION_FIELD: Final = re.compile(r'(?i)\b(\w{0,30}version)"?[:=] ?"?([\w.+-]+)')
 _LEFT_TO_CURL: Final = frozenset(
     {"content-length", "transfer-encoding", "connection", "accept-encoding", "user-agent"}
 )
@@ -60,6 +62,17 @@ def request_of(exchange: Exchange, secrets: Secrets) -> Request | None:
         is_cut=is_withheld or len(exchange.request) >= MESSAGE_BYTES_MAX,
         server=secrets.text(server),
     )
+
+
+def announced_versions(exchange: Exchange) -> Iterator[str]:
+    """Yield the headers of a response that state a version, and such fields of a health check."""
+    is_http = _STATUS_LINE.match(exchange.response)
+    fields, body = _parts(exchange.response) if is_http else ([], exchange.response)
+    if exchange.is_probe:
+        fields += _VERSION_FIELD.findall(body.decode(errors="replace"))
+    for name, value in fields:
+        if re.search(r"(?i)version$|^server$", name) and re.search(r"\d\.\d|^v\d", value):
+            yield _cut(f"{name}: {value}")
 
 
 def _login(authorization: str, secrets: Secrets) -> str:

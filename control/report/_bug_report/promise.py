@@ -27,6 +27,7 @@ _BY_CHECKER: Final = {
     "bookings": "Concurrent transactions never book the same thing twice.",
     "set-full": "A read returns every element whose addition was acknowledged, and no element that "
     "was never added.",
+    "preload": "A key keeps its acknowledged value until it is written again.",
     "counter-bounds": "A counter includes every acknowledged addition exactly once.",
     "total-queue": "A queue delivers every acknowledged message, and only messages that were sent.",
     "echo": "The response to an echo request has the same text as the request.",

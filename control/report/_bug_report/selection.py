@@ -12,8 +12,11 @@ from labrys.checkers._support.ranking import convicts, ranked_findings
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import Operation
 from labrys.checkers.op import NEMESIS, Op, OpType
+from labrys.checkers.run import _preload
+from labrys.checkers.run._logs.marks import LOG_TICK_NS
 from labrys.checkers.verdict import Finding, Verdict
 from labrys.control._secrets.masking import with_strings
+from labrys.control._transcript.probes import is_logged_probe
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
@@ -40,6 +43,14 @@ class Fault(msgspec.Struct):
     undone_ns: int | None = None
     done: dict[str, Any] = {}
     """What it did to each node, in words."""
+
+    @property
+    def began_ns(self) -> int:
+        """A moment just before it took effect. On real nodes, applying a fault takes time."""
+        at = self.applied.at
+        waited_ns = at["waited_s"] * 1e9 if "waited_s" in at else math.inf if at else 0
+        # The wait is rounded to milliseconds, and so is the time of the node's last log line.
+        return int(min(self.planned.time + waited_ns, self.applied.time)) - 2 * LOG_TICK_NS
 
 
 def distinct_findings(results: Results) -> list[tuple[str, Finding]]:
@@ -107,6 +118,9 @@ def select(run: RunFiles, finding: Finding) -> Selection:
                 related.append(each)
                 first.setdefault(each.key, each)
     shown = [*others] if count <= _OPERATIONS_MAX or not proof else [*first.values(), *related]
+    if (preload := run.results.checkers.get(_preload.NAME)) and finding in preload.findings:
+        # Only a write to another key can have mattered, and hardly a certain one among many.
+        shown = [each for each in shown if each.f != "read" and count <= _OPERATIONS_MAX]
     chosen = {each.call: each for each in (*proof, *shown)}
     omitted = count + len(proof) - len(chosen)
     return Selection([chosen[call] for call in sorted(chosen)], omitted, until_ns)
@@ -118,7 +132,11 @@ def select_faults(run: RunFiles, selection: Selection) -> tuple[list[Fault], int
     faults: dict[int, Fault] = {}
     for event in run.faults:
         planned.setdefault(event.id, event)
-        if event.stage is FaultStage.APPLIED and planned[event.id].time <= selection.until_ns:
+        # If an injection has failed, only its response may have been lost.
+        is_doubtful = event.stage is FaultStage.FAILED and event.id not in faults
+        if is_doubtful and planned[event.id].time <= selection.until_ns:
+            faults[event.id] = Fault(planned[event.id], planned[event.id])
+        elif event.stage is FaultStage.APPLIED and planned[event.id].time <= selection.until_ns:
             if not event.at or event.time <= selection.until_ns:
                 faults[event.id] = Fault(planned[event.id], event)
         elif event.id not in faults:
@@ -146,7 +164,9 @@ def log_lines(run: RunFiles, finding: Finding, before: int, after: int) -> list[
     if not isinstance(node, str) or not isinstance(line, int):
         return []
     log = RunDirectory(run.path).node_logs().get(node, ())
-    return [*log[max(0, line - 1 - before) : line + after]]
+    first = max(1, line - before)
+    around = enumerate(log[first - 1 : line + after], first)
+    return [text for number, text in around if number == line or not is_logged_probe(text)]
 
 
 def _logged_ns(run: RunFiles, finding: Finding) -> float:

@@ -5,6 +5,7 @@ import shlex
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
 
+from labrys.control.report._bug_report.machines import Namespaces
 from labrys.control.report._bug_report.markup import fenced
 from labrys.control.store._files.transcript import Node, Request
 
@@ -16,30 +17,40 @@ _PYTHON: Final = re.compile(r"/\S*/bin/python[\d.]*")
 class Shell:
     """Replaces the addresses and folders of the test, which mean nothing to the reader."""
 
-    def __init__(self, nodes: Mapping[str, Node]) -> None:
+    def __init__(self, nodes: Mapping[str, Node], machines: Namespaces | None = None) -> None:
+        self.machines = machines
         self._nodes = nodes
         addresses = dict.fromkeys(node.address for node in nodes.values() if node.address)
-        self.loopback = {old: f"127.0.0.{number}" for number, old in enumerate(addresses, 1)}
+        self.addresses = {old: f"127.0.0.{number}" for number, old in enumerate(addresses, 1)}
+        for name, new in machines.addresses.items() if machines else ():
+            if name in nodes:
+                self.addresses[nodes[name].address] = new
 
-    def with_loopback(self, text: str) -> str:
+    def with_addresses(self, text: str) -> str:
         """Replace the addresses of the nodes."""
-        return _ADDRESS.sub(lambda found: self.loopback.get(found[0], found[0]), text)
+        return _ADDRESS.sub(lambda found: self.addresses.get(found[0], found[0]), text)
 
     def command(self, node: str, words: Iterable[str]) -> str:
         """Return a command that is to be run in the folder of its node."""
         home = self._nodes.get(node, Node()).home.rstrip("/")
 
         def quoted(word: str) -> str:
-            word = self.with_loopback(word)
+            word = self.with_addresses(word)
             word = "python3" if _PYTHON.fullmatch(word) else word
             parts = re.split(rf"(?<![\w./]){re.escape(home)}(?![\w.-])", word) if home else [word]
             return '"$PWD"'.join(part and shlex.quote(part) for part in parts) or "''"
 
         return " ".join(map(quoted, words))
 
+    def on_node(self, node: str, words: Iterable[str]) -> str:
+        """Return a command that also needs the network of its node."""
+        return self.command(
+            node, (*(self.machines.launcher(node) if self.machines else ()), *words)
+        )
+
     def curl(self, request: Request) -> str:
         """Return a line that sends the same method, target, headers and body."""
-        url = f"http://{self.loopback.get(request.host, '127.0.0.1')}:{request.port}"
+        url = f"http://{self.addresses.get(request.host, '127.0.0.1')}:{request.port}"
         url += "/" + request.target.removeprefix("/")
         body = request.body.encode("latin-1", errors="replace")
         words = ["curl", "-i"]

@@ -1,6 +1,7 @@
 """Stores the part of a run's notes that its findings need, without credentials."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from itertools import chain
 from pathlib import Path
 from typing import Final
 
@@ -8,11 +9,13 @@ import msgspec
 from msgspec.structs import replace
 
 from labrys.checkers.live.long_history import LongHistory
+from labrys.checkers.run import _preload
 from labrys.control._secrets.masking import masked_json
 from labrys.control._secrets.requests import Secrets
+from labrys.control._transcript.probes import needed_for_set_up, without_probes
 from labrys.control._transcript.traffic import Exchange, Traffic
 from labrys.control.report._bug_report.attribution import by_operation
-from labrys.control.report._bug_report.messages import request_of
+from labrys.control.report._bug_report.messages import announced_versions, request_of
 from labrys.control.report._bug_report.selection import (
     distinct_findings,
     operations_of,
@@ -21,9 +24,10 @@ from labrys.control.report._bug_report.selection import (
 )
 from labrys.control.store._files.transcript import TRANSCRIPT, Action, Request, Transcript
 from labrys.control.store.run_directory import write_atomically
-from labrys.control.store.run_files import read_run
+from labrys.control.store.run_files import RunFiles, read_run
 
 _FINDINGS_MAX: Final = 3
+_ANNOUNCED_MAX: Final = 5
 _REQUESTS_MAX: Final = 50
 """The limit for one operation, which may poll, and for the set-up."""
 
@@ -33,9 +37,14 @@ def write_transcript(run_dir: Path, notes: Transcript, traffic: Traffic) -> dict
 
     Returns the labels of the values that only the transcript has shown to be credentials.
     """
-    wanted, sent = _of_findings(run_dir, notes, traffic.exchanges())
-    secrets = Secrets(sent)
-    set_up = _without_health_checks(traffic.of_set_up)
+    exchanges = traffic.exchanges()
+    run = read_run(run_dir, with_logs=False) if exchanges else RunFiles(run_dir)
+    wanted, sent = _of_findings(run, notes, exchanges)
+    wanted = {call: without_probes(its, traffic.of_set_up) for call, its in wanted.items()}
+    secrets, set_up = Secrets(sent), needed_for_set_up(traffic.of_set_up)
+    answered = chain(traffic.of_set_up, *wanted.values(), exchanges[-1:])
+    announced = [*dict.fromkeys(chain.from_iterable(map(announced_versions, answered)))]
+    wrong_reads = dict(_wrong_reads(run, exchanges))
 
     def requests(exchanges: Iterable[Exchange]) -> list[Request]:
         return [*filter(None, (request_of(each, secrets) for each in exchanges))][:_REQUESTS_MAX]
@@ -47,6 +56,9 @@ def write_transcript(run_dir: Path, notes: Transcript, traffic: Traffic) -> dict
             later_starts=tuple(_masked(each, secrets) for each in notes.later_starts),
             set_up_requests=tuple(requests(set_up)),
             requests={call: requests(its) for call, its in wanted.items()},
+            announced=tuple(announced[:_ANNOUNCED_MAX]),
+            preload_write=tuple(requests(traffic.of_preload)),
+            preload_reads={key: it for key, its in wrong_reads.items() for it in requests(its)},
         )
 
     masked()  # A token may appear in a response before a header shows that it is a secret.
@@ -56,12 +68,9 @@ def write_transcript(run_dir: Path, notes: Transcript, traffic: Traffic) -> dict
 
 
 def _of_findings(
-    run_dir: Path, notes: Transcript, exchanges: list[Exchange]
+    run: RunFiles, notes: Transcript, exchanges: list[Exchange]
 ) -> tuple[dict[int, list[Exchange]], set[str]]:
     """Return the exchanges of the operations behind the findings, and the data that those send."""
-    if not exchanges:
-        return {}, set()
-    run = read_run(run_dir, with_logs=False)
     count = 1 if isinstance(run.ops, LongHistory) else _FINDINGS_MAX  # Each one reads it again.
     findings = distinct_findings(run.results)[:count]
     calls = {each.call: each for _, finding in findings for each in select(run, finding).operations}
@@ -69,18 +78,18 @@ def _of_findings(
     return {call: found[call] for call in sorted(calls) if found.get(call)}, sent_by(calls.values())
 
 
-def _without_health_checks(exchanges: list[Exchange]) -> list[Exchange]:
-    """Drop reads, repeated requests, and the connections on which built-in systems write a key."""
-    checks = {each.connection for each in exchanges if b"labrys-health" in each.request}
-    first: dict[tuple[str, bytes], Exchange] = {}
-    for each in exchanges:
-        if each.connection not in checks and not each.request.startswith(b"GET "):
-            first.setdefault((each.host, each.request), each)
-    return [*first.values()]
+def _wrong_reads(run: RunFiles, exchanges: list[Exchange]) -> Iterator[tuple[str, list[Exchange]]]:
+    """Yield the preloaded key that each finding shows, with its last read if that was recorded."""
+    checkers = run.results.checkers
+    loaded = _preload.preloaded_in(checkers)
+    for finding in checkers[_preload.NAME].findings if loaded.mismatches else ():
+        if wrong := _preload.example_of(finding, loaded):
+            reads = (each for each in exchanges if each.sent_ns > loaded.ended_ns)
+            yield wrong.key, [each for each in reads if wrong.key.encode() in each.request][-1:]
 
 
 def _once_each(actions: Iterable[Action]) -> Iterable[Action]:
-    """Drop repeated actions, such as the script of a health check."""
+    """Drop repeated actions, such as a script that polls."""
     first: dict[object, Action] = {}
     for action in actions:
         first.setdefault(action[1:], action)

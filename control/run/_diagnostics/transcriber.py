@@ -1,11 +1,12 @@
 """Listens to a run, and stores what a bug report needs if the run turns out to be invalid."""
 
-from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager, nullcontext, suppress
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 from pathlib import Path
 from typing import Any, Final
 
 from labrys.control._secrets.variables import learn_named
+from labrys.control._transcript.probes import sets_up
 from labrys.control._transcript.socket_tap import tapped
 from labrys.control._transcript.traffic import Traffic
 from labrys.control.node_names import role_of
@@ -37,13 +38,13 @@ class Transcriber:
         self._commands: dict[str, tuple[str, ...]] = {}
         self._nodes: dict[str, Node] = {}
         self._ports: set[int] = set()
+        self._versions: dict[str, str] = {}
 
     @contextmanager
     def listening(self) -> Iterator[None]:
         """Note restarts, and the requests of real clients."""
         rate = self._spec.rate
-        is_tapped = self._stage.is_real and rate != "max" and rate <= _RATE_MAX
-        tap = tapped(self._traffic, self._ports) if is_tapped else nullcontext()
+        tap = self._tap() if rate != "max" and rate <= _RATE_MAX else nullcontext()
         with tap, actions_noted(self._note_later):
             yield
 
@@ -52,12 +53,34 @@ class Transcriber:
         """Note how the system is installed and started."""
         self._ports.update(part.port for part in parts_of(self._stage.system))
         try:
-            with actions_noted(self._note):
+            with self._tap(), actions_noted(self._note):
                 yield
         finally:
             if is_file(self._spec.system):  # A built-in system sends only health checks.
                 self._traffic.end_set_up()
         self._locate_nodes()
+
+    @contextmanager
+    def until_sample(self) -> Iterator[Callable[[str], None]]:
+        """Listen to the preload only until one key is written, because it runs at full speed."""
+
+        def keep(key: str) -> None:
+            tap.close()
+            recent = self._traffic.exchanges()
+            self._traffic.of_preload = [it for it in recent if key.encode() in it.request][-1:]
+
+        with ExitStack() as tap:
+            tap.enter_context(self._tap())
+            yield keep
+
+    def ask_versions(self) -> None:
+        """Note the version of each role's program, if the system can tell it."""
+        for part in parts_of(self._stage.system):
+            for node in part.nodes if _knows_version(type(part)) else ():
+                with suppress(Exception):  # Like the report, this never changes a verdict.
+                    if version := part.running_version(node):
+                        self._versions[node] = str(version)
+                        break
 
     def write(self, run_dir: Path) -> dict[str, str]:
         """Store the transcript, with the requests that belong to the run's findings.
@@ -72,13 +95,26 @@ class Transcriber:
             actions=(*self._actions,),
             later_starts=(*self._later_starts,),
             power_failures=failures,
+            versions=self._versions,
         )
         return write_transcript(run_dir, notes, self._traffic)
 
+    def _tap(self) -> AbstractContextManager[None]:
+        return tapped(self._traffic, self._ports) if self._stage.is_real else nullcontext()
+
     def _note(self, node: str, kind: Any, words: Iterable[str]) -> None:
+        probed = self._traffic.probed
+        learn_named(text := " ".join(map(str, words)))
+        if kind == "probe":
+            probed.add(node)
+        elif kind == "probed":
+            probed.discard(node)
+        elif kind != "script" or not probed or sets_up(text):
+            self._keep(node, kind, words)
+
+    def _keep(self, node: str, kind: Any, words: Iterable[str]) -> None:
         action = Action(self._stage.clock_ns(), node, kind, tuple(map(str, words)))
         self._actions.append(action)
-        learn_named(" ".join(action.words))
         if kind == "start":
             self._commands[node] = action.words
         # A user's configuration may have passwords that labrys cannot recognize.
@@ -116,3 +152,9 @@ class Transcriber:
                     home = part.home(node)
                     data_dir = part.data_dir(node) if isinstance(part, KeepsData) else ""
                 self._nodes[node] = Node(str(address), str(home), str(data_dir))
+
+
+def _knows_version(system: type) -> bool:
+    """Whether a class overrides `running_version`. The simulator's stand-in has another name."""
+    methods = (vars(each).get("running_version") for each in system.__mro__)
+    return sum(getattr(each, "__name__", "") == "running_version" for each in methods) > 1

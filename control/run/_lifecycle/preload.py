@@ -12,7 +12,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from labrys.checkers.op import Op
-from labrys.checkers.run._preload import Mismatch, Preloaded
+from labrys.checkers.run._preload import KEYS_FROM, SAMPLE, Mismatch, Preloaded, key_of
 from labrys.checkers.text import counted, json_text
 from labrys.control._secrets.masking import masked
 from labrys.control.clients.router import Router
@@ -28,8 +28,6 @@ from labrys.workloads._eventual.workload import _CONVERGE_S
 from labrys.workloads._promises.planner import Planning
 from labrys.workloads.read_write import READ_WRITE
 
-_KEYS_FROM: Final = 500_000_000
-"""Keys have the usual form, because some clients parse them. No workload gets this far."""
 _READS_MIN: Final = 1_000
 """Even a slow store is asked for this many keys."""
 _MISMATCHES_MAX: Final = 100
@@ -61,16 +59,27 @@ class Preload:
         self._timeouts = timeouts
         self._stop = stop
 
-    def write(self, say: Callable[[str], None], within_s: float = math.inf) -> Preloaded:
-        """Send the writes, but begin no new one after `within_s`. `say` gets the progress."""
+    def write(
+        self,
+        say: Callable[[str], None],
+        within_s: float = math.inf,
+        keep_sample: Callable[[str], None] = lambda key: None,
+    ) -> Preloaded:
+        """Send the writes, but begin no new one after `within_s`. `say` gets the progress.
+
+        `keep_sample` gets the key of one early write, once that is acknowledged.
+        """
         clock_ns, written = self._clockwork.clock_ns, 0
         began_ns = said_ns = clock_ns()
         wanted = self._scenario.spec.preload
+        sample = key_of(min(SAMPLE, wanted))
         say(f"preload: writing {counted(wanted, 'key')}")
 
         def see(completion: Op) -> None:
             nonlocal written, said_ns
             written += 1
+            if completion.key == sample:
+                keep_sample(sample)
             if completion.time - said_ns > _PROGRESS_EVERY_S * 1e9:
                 said_ns = completion.time
                 say(f"preload: {written} of {wanted} written")
@@ -79,7 +88,7 @@ class Preload:
             return number == 1 or clock_ns() - began_ns < within_s * 1e9
 
         numbers = takewhile(has_time, range(1, wanted + 1))
-        sweep = self._sweep((generator.template("write", n, key=_key(n)) for n in numbers), see)
+        sweep = self._sweep((generator.template("write", n, key=key_of(n)) for n in numbers), see)
         error = None if self._stop.is_set() else sweep.error
         unacknowledged = tuple(op.value for op in sweep.unanswered)
         return Preloaded(written, began_ns, clock_ns(), error and masked(error), unacknowledged)
@@ -99,7 +108,7 @@ class Preload:
             return read < _READS_MIN or clock_ns() < until_ns
 
         numbers = takewhile(has_time, _spread(loaded.written + len(loaded.unacknowledged)))
-        reads = (_read(_key(n)) for n in numbers if n not in loaded.unacknowledged)
+        reads = (_read(key_of(n)) for n in numbers if n not in loaded.unacknowledged)
 
         def until_many_are_wrong() -> Iterator[Op]:
             while len(wrong) < _MISMATCHES_MAX and (op := next(reads, None)) is not None:
@@ -164,10 +173,6 @@ class Preload:
         return sweep
 
 
-def _key(number: int) -> str:
-    return f"k{_KEYS_FROM + number}"
-
-
 def _read(key: str) -> Op:
     return generator.template("read", key=key)
 
@@ -175,7 +180,7 @@ def _read(key: str) -> Op:
 def _mismatches(read: Op) -> list[Mismatch]:
     """Return the mismatch of a completed read, if it has one."""
     key = str(read.key)
-    if read.value == (number := int(key[1:]) - _KEYS_FROM):
+    if read.value == (number := int(key[1:]) - KEYS_FROM):
         return []
     found = None if read.value is None else masked(json_text(read.value))[:_VALUE_CHARS_MAX]
     return [Mismatch(key, str(read.node), number, found)]

@@ -81,6 +81,13 @@ class Transcript(msgspec.Struct, frozen=True):
     requests: dict[int, list[Request]] = {}
     """By the index of the operation's invocation."""
     power_failures: tuple[PowerFailure, ...] = ()
+    versions: dict[str, str] = {}
+    """What `running_version` has returned, by node."""
+    announced: tuple[str, ...] = ()
+    """The headers and fields of responses that state a version."""
+    preload_write: tuple[Request, ...] = ()
+    preload_reads: dict[str, Request] = {}
+    """By the key that was lost or changed."""
 
 
 class _Versioned(msgspec.Struct):

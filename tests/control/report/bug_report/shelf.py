@@ -28,6 +28,15 @@ class Shelf(ProcessSystem):
     def data_dir(self, node):
         return f"{self.home(node)}/data"
 
+    def health(self, node):
+        if (problem := super().health(node)) is None:
+            self.run(node, "true canary")
+            ShelfClient(self.endpoint(node), 10).send("PUT", "canary", "alive")
+        return problem
+
+    def running_version(self, node):
+        return "1.2.3-asked"
+
     def client(self, node, access):
         return ShelfClient(self.endpoint(node), access.timeout_s)
 

@@ -70,7 +70,9 @@ def assert_has_own_requests(report):
     assert calls
     for step in calls:
         key = re.search(r" for `(\w+)`", step)[1]
-        assert re.findall(r"curl .*http://127\.0\.0\.\d:\d+\S*/(k\d+)", step) == [key], step
+        assert re.findall(r"curl .*http://(?:127\.0|10\.77)\.0\.\d:\d+\S*/(k\d+)", step) == [key], (
+            step
+        )
 
 
 @pytest.mark.parametrize(
@@ -100,6 +102,8 @@ def test_a_loss_shows_commands_requests_and_the_missing_flush(
     report = export(run)
     assert re.findall(r"(?m)^## (.*)", report) == SECTIONS
     assert "shelf version 1.2.3`" in report
+    assert "Server version on n1: `1.2.3-asked`" in report
+    assert "canary" not in report.partition("## Evidence")[0]
     assert f"python3 shelf_service.py {forgets} --token '[masked:SHELF_TOKEN]'\n" in report
     assert f"python3 shelf_service.py {forgets}\n" in steps_of(report)[3]
     assert "def is_kept(self, key):" in report
@@ -134,6 +138,8 @@ def test_the_requests_of_real_clients_are_recorded(shelf, export):
     first = {"at_s": 0, "worker": 0, "f": "store", "key": "k0"}
     report = export(shelf("text", env="netns", fault_plan=[], operations=[first], op_timeout=30))
     assert "on real processes" in report
+    assert "Server version on n1: `1.2.3-asked`" in report
+    assert "canary" not in report
     assert_has_own_requests(report)
     assert TOKEN not in report
 
