@@ -17,6 +17,11 @@ class Client:
     def __init__(self, texts):
         self.texts = texts
 
+    def open(self):
+        """Each request has its own connection."""
+
+    close = open
+
     def get(self, key):
         return int(text) if (text := self.texts.send("GET", key)).isdecimal() else None
 
