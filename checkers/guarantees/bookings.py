@@ -113,7 +113,7 @@ class Bookings(ByKey):
                     )
                 elif key not in certain or _ret(read) < _ret(certain[key].by):
                     certain[key] = _booking(book, read)
-            _look_for_copies(read, tally)
+            _look_for_copies(read, books, tally)
         _look_for_overlaps(paced(sorted(certain.values(), key=_times), tally.budget), tally)
         _look_for_losses(certain, operations, tally)
         if not tally.counts:  # otherwise these would repeat what was found
@@ -144,13 +144,18 @@ def _tell_of_early(read: Operation, name: str, book: Operation, tally: Tally) ->
     tally.tell("unexpected", message, ops, facts, moment=read.ret, precisely=kinds.TOO_EARLY)
 
 
-def _look_for_copies(read: Operation, tally: Tally) -> None:
+def _look_for_copies(read: Operation, books: Mapping[Any, Operation], tally: Tally) -> None:
     """Find bookings that stand in a read more than once."""
     for key, count in Counter(map(as_key, paced(read.value, tally.budget))).items():
         if count > 1:
             message = f"Duplicated: {answered(read, f'{told(key)} {count} times')}."
             facts = [ended(read, f"returned the booking {told(key)} {count} times")]
-            tally.tell("duplicated", message, [read.call], facts, moment=read.ret)
+            ops = [read.call]
+            if (book := books.get(key)) is not None:
+                message += f" It was booked once, by op {book.call}."
+                facts.insert(0, began(book, f"began to book {told(key)}"))
+                ops.insert(0, book.call)
+            tally.tell("duplicated", message, ops, facts, moment=read.ret)
 
 
 def _look_for_overlaps(bookings: Sequence[_Booking], tally: Tally) -> None:

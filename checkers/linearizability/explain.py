@@ -17,6 +17,7 @@ from labrys.checkers import kinds
 from labrys.checkers._support.long_words import without_long_words
 from labrys.checkers._support.narrating import Narrating
 from labrys.checkers.budget import Budget, _Overdue
+from labrys.checkers.history import FOREVER
 from labrys.checkers.linearizability.counterexample import Core, minimal_core
 from labrys.checkers.linearizability.decide import decide
 from labrys.checkers.linearizability.distinct.outcome import Violation
@@ -110,7 +111,7 @@ def explain(
     before = sum(ret < since for ret in steps.ret)
     window = (
         min(steps.call[number] for number in core.numbers),
-        max(steps.ret[number] for number in core.numbers),
+        max((steps.ret[n] for n in core.numbers if steps.ret[n] != FOREVER), default=stuck.event),
     )
     rejected = _rejected(subject, way)
     if is_narrated:

@@ -142,17 +142,31 @@ def _see_elements(
         says.append((call, f"read {told(element)} anyway"))
         graph.direct.append(Direct(name, message, tuple(says)))
     if len(elements) < len(read):
-        _see_twice(graph, key, number, read)
+        _see_twice(graph, key, known, number, read)
     return len(elements) == len(read)
 
 
-def _see_twice(graph: Graph, key: Any, number: int, read: list[Any]) -> None:
+def _see_twice(graph: Graph, key: Any, known: _Key, number: int, read: list[Any]) -> None:
     """Report the element that a read has most often, if that is more than once."""
     ((element, count),) = Counter(read).most_common(1)
     if count > 1 and graph._has_room("duplicate-elements"):
+        if read is known.longest:  # An earlier read is closer to the cause.
+            counts = ((reader, each.count(element)) for reader, each in known.reads)
+            number, count = next((each for each in counts if each[1] > 1), (number, count))
         call, what = graph.call[number], f"read {told(element)} {count} times"
-        message = f"op {call} {what} in key {told(key)}"
-        graph.direct.append(Direct("duplicate-elements", message, ((call, what),)))
+        found = Direct(
+            "duplicate-elements", f"op {call} {what} in key {told(key)}", ((call, what),)
+        )
+        graph.direct.append(_with_append(graph, known, found, element, " once"))
+
+
+def _with_append(graph: Graph, known: _Key, found: Direct, element: Any, remark: str) -> Direct:
+    """Add the transaction that appended an element to an anomaly of reads."""
+    if element not in known.writers:
+        return found
+    writer, what = graph.call[known.writers[element]], f"appended {told(element)}{remark}"
+    says = found.says if writer in found.ops else ((writer, what), *found.says)
+    return Direct(found.name, f"{found.message}; op {writer} {what}", says)
 
 
 def _see_dirty(graph: Graph, key: Any, element: Any, writer: int, aborted: dict[Any, int]) -> None:
@@ -193,7 +207,11 @@ def _see_incompatible(graph: Graph, key: Any, known: _Key, reader: int, read: li
         f"{longest} at element {place + 1}"
     )
     says = tuple(sorted([(one, f"read {mine}"), (other, f"read {longest}")]))
-    graph.direct.append(Direct("incompatible-order", message, says))
+    found = Direct("incompatible-order", message, says)
+    earlier, later = (read, known.longest) if one < other else (known.longest, read)
+    if earlier[place] not in later:
+        found = _with_append(graph, known, found, earlier[place], ", which the later read lacks")
+    graph.direct.append(found)
 
 
 def _ending(elements: list[Any]) -> str:

@@ -181,7 +181,7 @@ def _collect_reads(graph: Graph, number: int, micros: Any, keys: dict[Any, _Key]
                 _see_internal(graph, number, key, tail, value)
             whole, value = value, _without_own(value, tail)
             if len(value) < len(whole) and not set(tail).isdisjoint(value):
-                _see_twice(graph, key, number, whole)
+                _see_twice(graph, key, known, number, whole)
         if len(value) > len(known.longest):
             known.longest, known.reader = value, number
         known.reads.add(number, value)

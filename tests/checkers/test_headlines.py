@@ -297,7 +297,8 @@ COUNTED = {
         "append",
         [("append", 1, None, 1, None), read([1], 2, 3), read([], 4, 5)],
         "Stale read: n3 answered 0 elements at 5.000 s. The newer 1 had been read before (n2 "
-        "answered 1 at 3.000 s).",
+        "answered 1 at 3.000 s). "
+        "The only append of 1 began on n1 at 1.000 s, and its outcome is unknown.",
         5,
     ),
     "set that was read too early": (

@@ -5,6 +5,7 @@ an order iff every operation returns after the last call in any group before its
 O(n log n) and the size of what was read.
 """
 
+from collections import Counter
 from collections.abc import Sequence
 from typing import Any
 
@@ -29,6 +30,7 @@ from labrys.checkers.wording import (
     failed_before,
     failed_writes,
     of_key,
+    on_node,
     shortened,
     unwritten,
     unwritten_kind,
@@ -118,14 +120,13 @@ class _Growth:
             )
         stale = invoked_at(self._operations, later)
         known = set(map(as_key, stale.value or []))
-        newer = _name(next(element for element in map(as_key, read.value) if element not in known))
-        return Violation(
+        element = next(each for each in map(as_key, read.value) if each not in known)
+        newer = _name(element)
+        message = (
             f"Stale read: {self.answer(later)}. The newer {newer} had been read before "
-            f"({self.answer(call, newer)}).",
-            ops,
-            moment=stale.ret,
-            kind=kinds.STALE,
+            f"({self.answer(call, newer)})."
         )
+        return self.with_write(Violation(message, ops, kind=kinds.STALE), element)
 
     def _put_by(self, call: int) -> Any:
         """Return the element that an operation put in; None if it is a read."""
@@ -156,6 +157,45 @@ class _Growth:
         failed = failed_before(failed_writes(self._operations), element, read)
         return Violation(unwritten(done, found, failed), (call,), kind=unwritten_kind(failed))
 
+    def duplicate(self, element: Any) -> Violation:
+        """Return the violation of the first read that has an element more than once."""
+        counts = (
+            (ret, call, [*map(as_key, read)].count(element))
+            for _, call, ret, read in sorted(self.reads, key=lambda read: read[2])
+        )
+        ret, call, count = next(each for each in counts if each[2] > 1)
+        times = "twice" if count == 2 else f"{count} times"
+        message = f"Duplicate: {self.answer(call, f'{_name(element)} {times}')}."
+        return self.with_write(Violation(message, (call,), ret, kind=kinds.DUPLICATED), element)
+
+    def with_write(self, violation: Violation, element: Any) -> Violation:
+        """Add the only write of an element to a violation that consists of reads."""
+        if (call := self.calls.get(element)) is None:
+            return violation
+        put = invoked_at(self._operations, call)
+        how = f"was acknowledged {by(put)}"
+        if not put.is_ok:
+            how = f"began{on_node(put)}{began_at(put)}, and its outcome is unknown"
+        return violation._replace(
+            message=f"{violation.message} The only {put.f} of {_name(element)}{of_key(put)} {how}.",
+            ops=tuple(sorted({call, *violation.ops})),
+            moment=max(ret for _, read, ret, _ in self.reads if read in violation.ops),
+        )
+
+    def disagreement(self, how: str, one: int, other: int) -> Violation:
+        """Return the violation of two reads of which neither continues the other.
+
+        It names an element that one of them repeats, or else one that the later read lacks.
+        """
+        message, ops = f"Reads disagree about the order: {how}.", tuple(sorted((one, other)))
+        reads = (invoked_at(self._operations, call) for call in ops)
+        earlier, later = (Counter(map(as_key, read.value or [])) for read in reads)
+        repeated = [element for element, count in (earlier | later).items() if count > 1]
+        if not (odd := repeated or [*earlier - later]):
+            return Violation(message, ops, kind="reads-disagree")
+        message += f" {'One read repeats' if repeated else 'The later read lacks'} {_name(odd[0])}."
+        return self.with_write(Violation(message, ops, kind="reads-disagree"), odd[0])
+
     def begun(self, call: int) -> str:
         """Return who began an operation, and when."""
         operation = invoked_at(self._operations, call)
@@ -183,12 +223,8 @@ def _list(growth: _Growth, initial: Sequence[Any]) -> Outcome:
         # Compared as text: 1, true and 1.0 are three elements.
         text = _encode(elements)
         if size and (text[:-1] != whole[: len(text) - 1] or whole[len(text) - 1] not in b",]"):
-            return Violation(
-                f"Reads disagree about the order: {growth.answer(call)} and "
-                f"{growth.answer(longest[1])}, but neither list is a prefix of the other.",
-                tuple(sorted((call, longest[1]))),
-                kind="reads-disagree",
-            )
+            how = f"{growth.answer(call)} and {growth.answer(longest[1])}, but neither list is a "
+            return growth.disagreement(f"{how}prefix of the other", call, longest[1])
     elements = [as_key(element) for element in longest[3]]
     if elements[: len(start)] != start and len(elements) >= len(start):
         return Violation(
@@ -209,16 +245,11 @@ def _list(growth: _Growth, initial: Sequence[Any]) -> Outcome:
     for length in range(size, len(elements) + 1):
         if length > size:
             element = elements[length - 1]
-            name = _name(element)
             called = growth.calls.get(element)
             if called is None:
                 return growth.unwritten("appended", longest[1], element)
             if element in known:
-                return Violation(
-                    f"Duplicate: {growth.answer(longest[1], f'{name} twice')}.",
-                    (longest[1],),
-                    kind=kinds.DUPLICATED,
-                )
+                return growth.duplicate(element)
             known.add(element)
             if growth.returns[element] <= latest:
                 return growth.stale(latest, element, longest[1]) or Violation(
@@ -259,11 +290,7 @@ def _set(growth: _Growth, initial: Sequence[Any]) -> Outcome:
     for size, call, ret, read in growth.reads:
         now = set(read) if set(map(type, read)) <= {int} else {as_key(e) for e in read}
         if len(now) < size:
-            return Violation(
-                f"Duplicate: {growth.answer(call)}, one of them twice.",
-                (call,),
-                kind=kinds.DUPLICATED,
-            )
+            return growth.duplicate(Counter(map(as_key, read)).most_common(1)[0][0])
         if now != before or is_first:
             if not before <= now:
                 missing = shortened(told(min(before - now, key=str)))
@@ -274,13 +301,11 @@ def _set(growth: _Growth, initial: Sequence[Any]) -> Outcome:
                         (call,),
                         kind=kinds.LOST,
                     )
-                return Violation(
-                    f"Reads disagree about the order: {growth.answer(before_call, missing)}, but "
-                    f"{growth.answer(call)} without it, and with another element that the first "
-                    "read lacks.",
-                    tuple(sorted((before_call, call))),
-                    kind="reads-disagree",
+                how = (
+                    f"{growth.answer(before_call, missing)}, but {growth.answer(call)} without it, "
+                    "and with another element that the first read lacks"
                 )
+                return growth.disagreement(how, before_call, call)
             begins = latest
             for element in now - before:
                 called = calls.get(element)

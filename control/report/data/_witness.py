@@ -30,6 +30,8 @@ def of_order(finding: Finding, ways: Sequence[Way], timeline: Timeline) -> list[
     )
     alone = timeline.rows(integers(data.get("alone")))
     sources = alone if len(alone) > 1 else last_steps
+    if finding.kind == kinds.DUPLICATED and len({*core}) > 1:
+        sources = []  # The writes of the other elements would hide the repeated one.
     rows = [*dict.fromkeys([*wrong, *core, *reversed(sources)])][:EXHIBITS_MAX]
     return [Exhibit(op=row, is_wrong=row in wrong) for row in sorted(rows)]
 
