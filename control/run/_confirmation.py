@@ -1,7 +1,8 @@
 """`labrys replay RUN --env ENV` for a simulated finding: repeats it on real processes.
 
-The tries stop at the first one that fails in the same way. The run keeps their count, and a later
-replay continues it with further tests.
+The tries stop at the first one that fails in the same way, unless a control run refutes it: another
+bug can have the same symptom. The run keeps their count, and a later replay continues it with
+further tests.
 """
 
 import shlex
@@ -27,7 +28,7 @@ from labrys.control.judging._failures.names import failures_of
 from labrys.control.judging.judge import EXIT_CODES
 from labrys.control.report._bug_report import BUG_REPORT, write_bug_report
 from labrys.control.run._diagnostics.supplies import assert_can_repeat
-from labrys.control.run._experiments.real_steps import RealSteps
+from labrys.control.run._experiments.real_steps import RealSteps, control_of
 from labrys.control.run._reported_failure import reported_failure
 from labrys.control.run.attempt import Ended, run_forked
 from labrys.control.run.command import _facts, without_impossible
@@ -105,30 +106,54 @@ class _Confirmation:
     ) -> Iterator[tuple[Ended, str]]:
         """Yield how each try has ended, with a line for people. Raises UsageError."""
         until_s, to_the_end = time.monotonic() + _WITHIN_S, not ended_early(self._results)
-        for test in islice(self._tests(interruption), count or _TRIES):
+        play = partial(run_forked, interruption=interruption, to_the_end=to_the_end)
+        for steps, test in islice(self._tests(interruption), count or _TRIES):
             if not interruption.count:
-                ended = run_forked(test, runs_dir, interruption, to_the_end=to_the_end)
+                ended = play(test, runs_dir)
+                tried = RealTry(
+                    self._env, ended.path, self._has_recurred(ended), not test.regression
+                )
+                is_other = ended.verdict is Verdict.INVALID and not tried.has_recurred
+                why = f"another failure: {ended.why}" if is_other else ended.why
+            if not interruption.count and tried.has_recurred and (control := control_of(test)):
+                other = play(control, runs_dir)
+                refutes = self._refutes(other, tried, steps, interruption)
+                tried = replace(
+                    tried, has_recurred=not refutes, control=other.path, is_refuted=refutes
+                )
+                change = "without the faults" if test.fault_plan else "with one client"
+                why += f"\n      control {change}: {other.verdict.shown}"
+                why += ", so this try does not count" if refutes else ""
             if interruption.count:
                 return
-            tried = RealTry(self._env, ended.path, self._has_recurred(ended), not test.regression)
             if ended.verdict is not Verdict.ERROR:
                 self._store(replace(self.record, tries=(*self.record.tries, tried)))
-            is_other = ended.verdict is Verdict.INVALID and not tried.has_recurred
             how = "under load" if tried.is_under_load else "as listed"
-            why = "another failure: " * is_other + ended.why
             yield ended, f"{ended.verdict.shown:<9}{how:<12}{why}".rstrip()
             is_late = count is None and time.monotonic() > until_s
             if tried.has_recurred or is_late or ended.verdict is Verdict.ERROR:
                 return
 
-    def _tests(self, interruption: Interruption) -> Iterator[Spec]:
+    def _refutes(
+        self, control: Ended, tried: RealTry, steps: RealSteps, interruption: Interruption
+    ) -> bool:
+        """Whether a control run leaves room for another bug as the cause of a try's failure."""
+        if tried.is_under_load:
+            return control.verdict is not Verdict.VALID
+        if not self._has_recurred(control):
+            return control.verdict is Verdict.ERROR
+        with temporary_folder("replay") as folder:  # The finding itself may need no fault.
+            simulated = run_forked(steps.simulated_without_faults(), folder, interruption)
+            return not self._has_recurred(simulated)
+
+    def _tests(self, interruption: Interruption) -> Iterator[tuple[RealSteps, Spec]]:
         """Yield the tests that no earlier replay has played."""
         try:
             with temporary_folder("replay") as folder:
                 steps = RealSteps(self._small_run(folder, interruption), self._env)
             self.record = replace(self.record, limits=tuple(steps.limits()), refusal=None)
             for test in islice(steps.tests(), len(self.record.tries), None):
-                yield without_impossible(test, self._say)
+                yield steps, without_impossible(test, self._say)
         except UsageError as error:
             self._store(replace(self.record, refusal=masked(str(error)).partition("; ")[0]))
             raise

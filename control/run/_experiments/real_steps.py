@@ -101,6 +101,10 @@ class RealSteps:
             for test in (self._with_listed_operations, self._under_load):
                 yield in_environment(replace(test(turn), seed=seed), self._env)
 
+    def simulated_without_faults(self) -> Spec:
+        """Return the test that shows whether the finding needs its faults at all."""
+        return replace(self._listed, fault_plan=[])
+
     def limits(self) -> list[str]:
         """Return what the simulator did that real nodes cannot repeat exactly."""
         found = ["delay threads as the simulator did"] if self._listed.stall_every else []
@@ -262,6 +266,16 @@ class RealSteps:
             rate=_RACING_RATE if self._listed.stall_every or not faults else _RATE,
             regression=False,
         )
+
+
+def control_of(test: Spec) -> Spec | None:
+    """Return a try without what its finding needs: the faults, or else concurrent clients.
+
+    Listed steps without a fault have no control, because they add nothing to the finding's own.
+    """
+    if test.fault_plan:
+        return replace(test, fault_plan=[])
+    return None if test.regression else with_clients(replace(test, concurrency=1), 1)
 
 
 def _file_pattern(place: str, *, is_loose: bool) -> str:

@@ -21,6 +21,10 @@ class RealTry(msgspec.Struct, frozen=True):
     has_recurred: bool
     is_under_load: bool
     """Whether the workload drew the operations, instead of sending the listed ones."""
+    control: str | None = None
+    """The run without the finding's cause that followed this try, if the try showed the failure."""
+    is_refuted: bool = False
+    """Whether the try does not count because of that run."""
 
 
 class RealTries(msgspec.Struct, frozen=True):
@@ -42,7 +46,15 @@ class RealTries(msgspec.Struct, frozen=True):
         if hits := [each for each in self.tries if each.has_recurred]:
             needs_load = all(each.is_under_load for each in hits)
             how = ", with a steady load in place of the listed requests" * needs_load
-            return f"It was reproduced on real processes in {len(hits)} of {tries}{how}."
+            said = f"It was reproduced on real processes in {len(hits)} of {tries}{how}."
+            if needs_load and not any(each.control for each in hits):  # by an earlier release
+                said += " No control run has ruled out another bug with the same symptom."
+            return said
+        if refuted := sum(each.is_refuted for each in self.tries):
+            return (
+                f"It was not confirmed on real processes. The same symptom appeared in {refuted} "
+                f"of {tries}, but a control run did not pass either, so that may be another bug."
+            )
         why = "Their timing differs, and a cluster may elect other leaders."
         if self.limits:
             why = f"There, labrys cannot {', or '.join(map(quoted, self.limits[:_LIMITS_SHOWN]))}."

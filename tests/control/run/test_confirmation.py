@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
+from msgspec.structs import replace
 from tests.whole_runs import labrys
 
 from labrys.checkers.op import OpType
@@ -19,7 +20,7 @@ from labrys.control.judging._failures.names import failures_of
 from labrys.control.report._bug_report import write_bug_report
 from labrys.control.report._bug_report.case import keep_small_case
 from labrys.control.run._confirmation import can_confirm, confirm_and_print
-from labrys.control.run._experiments.real_steps import RealSteps, _file_pattern
+from labrys.control.run._experiments.real_steps import RealSteps, _file_pattern, control_of
 from labrys.control.run.attempt import Ended
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
@@ -107,10 +108,14 @@ def test_a_crash_at_a_file_operation_recurs_on_real_processes(finding, tmp_path)
 @pytest.mark.parametrize(
     ("replays", "code", "said"),
     [
-        (["vvs"], 1, "reproduced on real processes in 1 of 3 tries."),
-        (["vs"], 1, "1 of 2 tries, with a steady load"),
-        (["os"], 1, "1 of 2 tries"),
-        (["s", "vs"], 1, "2 of 3 tries."),
+        (["vvsv"], 1, "reproduced on real processes in 1 of 3 tries."),
+        (["vsv"], 1, "1 of 2 tries, with a steady load"),
+        (["osv"], 1, "1 of 2 tries"),
+        (["sv", "vsv"], 1, "2 of 3 tries."),
+        (["vss" + "v" * 8], 1, "not confirmed on real processes. The same symptom appeared in 1 "),
+        (["vsesv"], 1, "1 of 3 tries."),
+        (["ssvsv"], 1, "1 of 2 tries, with a steady load"),
+        (["sss"], 1, "1 of 1 try."),  # It needs no fault in the simulator either.
         (["v" * 10], 0, "did not recur on real processes in 10 tries"),
         (["ve"], 4, "did not recur on real processes in 1 try"),
     ],
@@ -138,9 +143,23 @@ def test_another_failure_of_the_run_does_not_confirm_its_report(
     finding.write_results(results)
     failure, shown = next(iter(failures_of(stored[reported].read_results()).items()))
     keep_small_case(finding.path, stored[reported].path, failure.checker, shown, "")
-    tries[0].extend([other, reported])
+    tries[0].extend([other, reported, "v"])
     confirm_and_print(finding, finding.path, "netns", count=None, as_json=False)
     assert [each.has_recurred for each in read_real_tries(finding.path).tries] == [False, True]
+
+
+def test_a_control_lacks_the_faults_or_else_the_concurrency(stored):
+    for test in islice(RealSteps(stored["s"], "netns").tests(), 2):
+        assert test.fault_plan
+        assert control_of(test) == replace(test, fault_plan=[])
+    listed, under_load = islice(RealSteps(stored["o"], "netns").tests(), 2)
+    assert (control_of(listed), control_of(under_load).concurrency) == (None, 1)
+
+
+def test_a_stored_try_without_a_control_says_so(tmp_path):
+    tried = {"env": "netns", "path": "a", "has_recurred": True, "is_under_load": True}
+    (tmp_path / REAL_TRIES).write_text(json.dumps({"format": 1, "tries": [tried]}))
+    assert "No control run" in read_real_tries(tmp_path).sentence()
 
 
 def test_a_try_without_a_run_is_an_error_of_the_machine(finding, tries):
