@@ -29,7 +29,7 @@ def history_of(model, steps, *, times_out):
 @pytest.mark.parametrize("model", WRITES)
 def test_a_duplicate_has_its_write_and_its_first_read(model, times_out, tmp_path):
     more = range(3, 14)
-    steps = [1, 2, *more, [1, 2, 2, *more], 14, [1, 2, 2, *more, 14]]
+    steps = [1, 2, *more, [1, 2, *more, 2], 14, [1, 2, *more, 2, 14]]
     history = history_of(model, steps, times_out=times_out)
     finding = first(history, model)
     assert [*finding.ops] == [history.operations[place].call for place in (1, -3)]
@@ -37,6 +37,7 @@ def test_a_duplicate_has_its_write_and_its_first_read(model, times_out, tmp_path
     run = RunFiles(tmp_path, results=Results(checkers=checkers), ops=history.ops)
     exhibits = report_data(run).anomalies[0].witness
     assert [(each.op, each.is_wrong) for each in exhibits] == [(1, False), (13, True)]
+    assert model == "list-append" or exhibits[1].label.endswith("[…2,…,2]")
 
 
 @pytest.mark.parametrize("times_out", [False, True])

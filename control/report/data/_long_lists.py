@@ -30,7 +30,8 @@ def with_excerpts(
         if operation.invoke.f == "txn" or len(value_text(values)) <= _LIST_CHARS_MAX:
             return exhibit
         place = _place(values, finding.data.get("state"), written)
-        label = f"{operation.label.partition('→')[0]}→{excerpt(values, place)}"
+        shown = _both_copies(values, written) or excerpt(values, place)
+        label = f"{operation.label.partition('→')[0]}→{shown}"
         return msgspec.structs.replace(exhibit, label=label)
 
     return [*map(labelled, exhibits)]
@@ -45,6 +46,18 @@ def excerpt(values: Sequence[Any], place: int) -> str:
 
     texts = [text(max(0, place - reach), place + reach) for reach in range(1, _LIST_CHARS_MAX)]
     return next((each for each in reversed(texts) if len(each) <= _LIST_CHARS_MAX), texts[0])
+
+
+def _both_copies(values: Sequence[Any], written: Sequence[Any]) -> str | None:
+    """Return the part of a list between two copies of the finding's element, if it has them."""
+    places = [place for place, each in enumerate(values) if each in written[:1]]
+    if len(places) < 2:
+        return None
+    first, second = places[:2]
+    texts = [*map(value_text, values[first : second + 1])]
+    if texts[2:] and len(f"[…{','.join(texts)}…]") > _LIST_CHARS_MAX:
+        texts[1:-1] = ["…"]
+    return f"[{'…' * (first > 0)}{','.join(texts)}{'…' * (second + 1 < len(values))}]"
 
 
 def _place(values: Sequence[Any], expected: object, written: Sequence[Any]) -> int:
