@@ -295,8 +295,6 @@ class Deployment:
         self.crashes.end()
         self._resources.end()
         self.supervisor.end()
-        if self._has_booted and not self.stage.is_real:  # Asking earlier would change the history.
-            self.transcriber.ask_versions()
         # The system stops before the faults are removed, because its data may be on a faulty disk.
         if leave_running:
             self._say(f"the cluster is left running: {', '.join(map(self._address, env.nodes))}")

@@ -157,4 +157,4 @@ class Transcriber:
 def _knows_version(system: type) -> bool:
     """Whether a class overrides `running_version`. The simulator's stand-in has another name."""
     methods = (vars(each).get("running_version") for each in system.__mro__)
-    return sum(getattr(each, "__name__", "") == "running_version" for each in methods) > 1
+    return [getattr(each, "__name__", "") for each in methods].count("running_version") > 1
