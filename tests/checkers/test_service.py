@@ -53,6 +53,7 @@ def between(start_s, end_s):
         pytest.param(lambda at, node, f: node != "n1", {"every_s": 1}, (0, 0), id="one serves"),
         pytest.param(between(0, 0), {"every_s": 5}, (0, 0), id="idle clients"),
         pytest.param(between(0, 0), {"ok_s": 0.4}, (0, 0), id="slow but steady"),
+        pytest.param(lambda at, node, f: node == "n2", {"ok_s": 0.3}, (0, 0), id="slow majority"),
     ],
 )
 def test_the_time_without_service_and_the_longest_outage(is_down, load, seconds):
@@ -68,6 +69,7 @@ def test_the_time_without_service_and_the_longest_outage(is_down, load, seconds)
         pytest.param(fault("pause", 10, 11), 14, id="a pause in between"),
         pytest.param(fault("partition", 3, 19), 1, id="another fault explains it"),
         pytest.param(fault("kill", 12, 13), 7, id="it has to start again"),
+        pytest.param(fault("disk", 3, 19)[::2], 1, id="an unconfirmed fault explains it"),
     ],
 )
 def test_the_slowest_recovery_counts(second, recovery_s):
@@ -116,10 +118,11 @@ def test_timeouts_count_outside_faults_and_recoveries(is_down, error_s, counts):
 def ticks_without_service(requests, end_ns):
     """The oracle looks for the end of each wait among all later requests."""
     ticks = set()
-    for place, (sent_ns, served_ns, is_write) in enumerate(requests):
-        later = (at for _, at, wrote in requests[place:] if at is not None and wrote >= is_write)
-        until_ns = min(later, default=end_ns)
-        if until_ns - sent_ns >= (outages.SLOW_MIN_NS if served_ns else outages.FAILED_MIN_NS):
+    for place, (sent_ns, _, is_write) in enumerate(requests):
+        served = [(sent, at) for sent, at, wrote in requests[place:] if at and wrote >= is_write]
+        failing_ns, until_ns = map(min, zip(*served, (end_ns, end_ns), strict=True))
+        has_failed = failing_ns - sent_ns >= outages.FAILED_MIN_NS
+        if has_failed or until_ns - sent_ns >= outages.SLOW_MIN_NS:
             ticks.update(range(sent_ns, until_ns, TICK_NS))
     return ticks
 

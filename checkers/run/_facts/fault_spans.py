@@ -10,11 +10,12 @@ from labrys.checkers.run._facts.calm import GRADUAL
 
 
 class Span(NamedTuple):
-    """A fault that was applied."""
+    """A fault that was applied, or whose response may only have been lost."""
 
     planned: FaultEvent
     start_ns: int
     end_ns: int
+    is_confirmed: bool
 
     @property
     def effects(self) -> Effects:
@@ -27,11 +28,14 @@ def spans_of(faults: Sequence[FaultEvent]) -> list[Span]:
     spans = [
         Span(
             event,
-            event.time if event.kind in GRADUAL else times[event.id, FaultStage.APPLIED],
+            event.time
+            if event.kind in GRADUAL
+            else times.get((event.id, FaultStage.APPLIED), event.time),
             times.get((event.id, FaultStage.UNDONE), FOREVER),
+            (event.id, FaultStage.APPLIED) in times,
         )
         for event in faults
-        if event.stage is FaultStage.PLANNED and (event.id, FaultStage.APPLIED) in times
+        if event.stage is FaultStage.PLANNED
     ]
     return sorted(spans, key=lambda span: span.start_ns)
 
@@ -53,7 +57,7 @@ def lost_leaders(
             if not able:
                 yield from ((fault, span.start_ns) for fault in lost if lost[fault] is peers)
                 lost = {fault: its for fault, its in lost.items() if its is not peers}
-            elif leader in _able_to_lead(peers, before) - able:
+            elif span.is_confirmed and leader in _able_to_lead(peers, before) - able:
                 lost[span.planned.id] = peers
     yield from ((fault, FOREVER) for fault in lost)
 

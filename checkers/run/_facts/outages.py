@@ -15,9 +15,9 @@ from typing import Final, NamedTuple
 from labrys.checkers.history import FOREVER
 
 FAILED_MIN_NS: Final = 200_000_000
-"""The wait of a failed request is long from this length on."""
+"""A failed request's wait is long if the requests of this much time after it have failed too."""
 SLOW_MIN_NS: Final = 500_000_000
-"""The same for a request that got its response."""
+"""Any wait of this length is long."""
 REQUESTS_MIN: Final = 20
 """This many long waits are an outage even if some node was not asked. Fewer requests may all have
 gone to a minority that was down."""
@@ -46,11 +46,17 @@ class _Waits:
         """The start, least length and node of each wait that may yet turn out to be short."""
         self._responses: deque[tuple[int, int]] = deque()
         """When served requests were sent and answered, without those that a later one overtook."""
+        self._served_ns = -1
+        """When the last of them was sent."""
         self.unserved: Outage | None = None
         """The long waits after which no request has been served. They share their end."""
 
     def serve(self, sent_ns: int, at_ns: int) -> None:
-        responses = self._responses
+        responses, recent, brief = self._responses, self.recent, []
+        while recent and recent[-1][0] >= max(sent_ns - FAILED_MIN_NS + 1, self._served_ns):
+            brief.append(recent.pop())
+        recent.extend((start_ns, SLOW_MIN_NS, node) for start_ns, _, node in reversed(brief))
+        self._served_ns = sent_ns
         while responses and responses[-1][1] >= at_ns:
             responses.pop()
         responses.append((sent_ns, at_ns))
