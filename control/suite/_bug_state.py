@@ -22,9 +22,11 @@ from labrys.control.suite.summary import _EarlierBug, _EarlierNight
 _STEADY_SHARE: Final = 2 / 3
 """A steady bug has appeared in at least this share of some test's runs."""
 _UNLIKELY: Final = 0.1
-"""A steady bug is gone once a gap has at most this chance."""
-_IMPLAUSIBLE: Final = 0.02
-"""The same for a rare bug, which has many gaps."""
+"""A bug that no run has missed before is gone once a gap has at most this chance."""
+_IMPLAUSIBLE: Final = 0.01
+"""The same for any other bug, because a rare one has many gaps."""
+_CERTAIN: Final = 0.002
+"""After such a gap, the counts start again. A mistake here makes a rare bug look steady."""
 _PRIOR: Final = 0.5
 """Jeffreys' prior: the runs with and without a bug that are assumed before any was seen."""
 
@@ -129,6 +131,20 @@ class Course:
         """Whether it has appeared as a known bug since it was last reported."""
         return any(look.is_accepted for look in self._gap)
 
+    def clean_commit_before(self, first_bad: str) -> str | None:
+        """Return the newest commit that a rare bug can hardly have been in without showing."""
+        commits = [look.night.commit for look in self._looks]
+        gap: list[_Look] = []
+        for look in reversed(
+            self._looks[: commits.index(first_bad) if first_bad in commits else 0]
+        ):
+            if look.records or look.is_accepted:
+                break
+            gap.append(look)
+            if self._chance(gap) <= _IMPLAUSIBLE:
+                return look.night.commit
+        return None
+
     def _add(self, look: _Look) -> None:
         self.other_range = None
         if look.records:
@@ -163,29 +179,29 @@ class Course:
         assert self._origin is not None, "it has appeared before"
         own, is_gone = self._last_good(look, self._gap), self._is_gone()
         looks = [*self._past, *self._gap, look]
-        if not (is_gone or self._is_steady(looks)):
-            is_doubtful = self._chance() <= _UNLIKELY or _consistent_tests(looks)
+        if not (is_gone or self._is_steady(looks, _STEADY_SHARE)):
+            is_doubtful = self._chance(self._gap) <= _UNLIKELY or _consistent_tests(looks)
             self.other_range = own if is_doubtful and own and not own.missed else None
             return self._origin
         self.seen_before = self._past[-1].night.day
         if is_gone:
             self._origin = None
-        if self._chance() <= _IMPLAUSIBLE and self.frequency[0] > 1:
-            self._past, self._gap = [], []  # The gap says nothing about how rare it is.
+        if self._chance(self._gap) <= _CERTAIN:
+            self._past, self._gap = [], []
         return Onset(State.BACK, look.night.day, own)
 
     def _is_gone(self) -> bool:
-        is_steady = self._is_steady([*self._past, *self._gap])
-        return self._chance() <= (_UNLIKELY if is_steady else _IMPLAUSIBLE)
+        is_steady = self._is_steady([*self._past, *self._gap], share=1)
+        return self._chance(self._gap) <= (_UNLIKELY if is_steady else _IMPLAUSIBLE)
 
-    def _is_steady(self, looks: Sequence[_Look]) -> bool:
+    def _is_steady(self, looks: Sequence[_Look], share: float) -> bool:
         hits, misses = _totals(self._past)
         tests = _consistent_tests(looks) & hits.keys() & _totals(self._gap)[1].keys()
-        return any(hits[test] / (hits[test] + misses[test]) >= _STEADY_SHARE for test in tests)
+        return any(hits[test] / (hits[test] + misses[test]) >= share for test in tests)
 
-    def _chance(self) -> float:
-        """Return how likely the runs of the gap were to miss the bug, if nothing has changed."""
-        (hits, misses), clean = _totals(self._past), _totals(self._gap)[1]
+    def _chance(self, gap: Sequence[_Look]) -> float:
+        """Return how likely the runs of a gap were to miss the bug, if nothing has changed."""
+        (hits, misses), clean = _totals(self._past), _totals(gap)[1]
         return prod(
             (misses[test] + run + _PRIOR) / (hits[test] + misses[test] + run + 2 * _PRIOR)
             for test in hits

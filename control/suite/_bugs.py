@@ -15,6 +15,7 @@ from labrys.control.suite._absent_bugs import Absent, absent_bugs
 from labrys.control.suite._bug_state import Course, State
 from labrys.control.suite._known import entry_for
 from labrys.control.suite._last_good import LastGood
+from labrys.control.suite._trends.nights import COMMIT_DIGITS
 from labrys.control.suite.expectation import WORST_FIRST
 from labrys.control.suite.summary import Result, Summary, _EarlierBug, _EarlierNight, _Shrunk
 
@@ -54,6 +55,15 @@ class Bug(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def last_good(self) -> LastGood | None:
         return self.course.onset.last_good if self.course and self.course.onset else None
+
+    @property
+    def wider_span(self) -> str | None:
+        """The commits that may have introduced a rare bug, which some nights will have missed."""
+        course, good = self.course, self.last_good
+        if course is None or good is None or not course.is_rare:
+            return None
+        clean = course.clean_commit_before(good.first_bad)
+        return clean and f"{clean[:COMMIT_DIGITS]}..{good.first_bad[:COMMIT_DIGITS]}"
 
     @property
     def was_reported(self) -> bool:
@@ -115,7 +125,13 @@ class Bug(msgspec.Struct, frozen=True, kw_only=True):
         elif command != "test":
             return None
         test = [word for word in words if word != "--to-the-end"]
-        search = ["--git", self.repository, self.last_good.span, "--kind", self.name]
+        search = [
+            "--git",
+            self.repository,
+            self.wider_span or self.last_good.span,
+            "--kind",
+            self.name,
+        ]
         return shlex.join(["labrys", "bisect", *search, *test])
 
     @property
@@ -154,7 +170,8 @@ class Bug(msgspec.Struct, frozen=True, kw_only=True):
             return said
         if said and self.course.is_rare:
             hits, runs = self.course.frequency
-            said.append(f"It has appeared in only {hits} of {runs} runs, so it may be older")
+            doubt = f"suspect all of {self.wider_span}" if self.wider_span else "it may be older"
+            said.append(f"It has appeared in only {hits} of {runs} runs, so {doubt}")
         if (other := self.course.other_range) and other.span:
             said.append(f"If this is a second bug with the same name, it came with {other.span}")
         return said

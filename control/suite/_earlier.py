@@ -48,7 +48,7 @@ class PastNight(msgspec.Struct, frozen=True):
 
     def remembered(self, folder: Path) -> Remembered:
         tests = with_limits(measured(self.runs), [*self.broken_limits, *self.unchecked_limits])
-        named = frozenset((each.test, each.figure) for each in self.unusual if each.is_worse)
+        named = frozenset(each.test for each in self.unusual if each.is_worse)
         return Remembered(folder.name, self.started_at, self.commit, self.dirty, tests, named)
 
 

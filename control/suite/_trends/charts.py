@@ -102,7 +102,8 @@ def _charts(nights: Sequence[Remembered], name: str) -> Iterator[Chart]:
     figures = sorted({figure for test in tests for figure in test.trends})
     for kind in TRENDS:
         series = {each: [*points(nights, name, each)] for each in figures if kind_of(each) == kind}
-        if series and SUCCESSORS.get(kind) not in figures:
+        has_values = any(point.value for line in series.values() for point in line)
+        if has_values and SUCCESSORS.get(kind) not in figures:
             yield _chart(nights, kind, series)
 
 

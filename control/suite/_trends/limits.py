@@ -97,11 +97,12 @@ def broken_limits(tests: Mapping[str, Measured], limits: Limits) -> list[Broken]
 
 
 def unchecked_limits(tests: Mapping[str, Measured], limits: Limits) -> list[Unchecked]:
-    """Return the limits that were not broken, but may have been."""
+    """Return the limits that were not broken, but may have been, unless a bug was found."""
     broken = {(each.test, each.key) for each in broken_limits(tests, limits)}
     return [
         Unchecked(name, key, why)
         for name, test in tests.items()
+        if test.verdict is not Verdict.INVALID
         for key in limits.get(name, ())
         if (name, key) not in broken and (why := _why_unchecked(test, key))
     ]

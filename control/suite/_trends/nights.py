@@ -84,8 +84,8 @@ class Remembered(msgspec.Struct, frozen=True):
     commit: str | None
     dirty: bool | None
     tests: dict[str, Measured]
-    named: frozenset[tuple[str, str]] = frozenset()
-    """The test and figure of each regression that its summary has named."""
+    named: frozenset[str] = frozenset()
+    """The tests in which its summary has named a regression."""
 
     @property
     def when(self) -> str:

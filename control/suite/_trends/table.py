@@ -16,8 +16,13 @@ _MAIN: Final = (
 class Entry(NamedTuple):
     """One figure."""
 
-    text: str = ""
+    value: str = ""
+    usual: str = ""
     is_unusual: bool = False
+
+    @property
+    def text(self) -> str:
+        return f"{self.value} (usually {self.usual})" if self.usual else self.value
 
 
 class Table(NamedTuple):
@@ -50,6 +55,6 @@ def _entries(nights: Sequence[Remembered], name: str) -> dict[str, Entry]:
     for kind in highest.keys() & _MAIN:
         *_, point = points(nights, name, highest[kind])
         text = KINDS[kind].text
-        usual = f" (usually {text(point.usual.median)})" if point.usual else ""
-        entries[kind] = Entry(text(point.value) + usual, bool(point.changed))
+        usual = text(point.usual.median) if point.usual else ""
+        entries[kind] = Entry(text(point.value), usual, bool(point.changed))
     return entries

@@ -86,7 +86,7 @@ def unusual_figures(nights: Sequence[Remembered]) -> list[Unusual]:
         _unusual(nights, name, figure, point)
         for name, test in nights[-1].tests.items()
         if not name.endswith(AGAIN)
-        for figure in test.trends
+        for figure in sorted(test.trends, key=lambda name: [*KINDS].index(kind_of(name)))
         if (point := [*points(nights, name, figure)][-1]).changed
     ]
     return sorted(found, key=lambda each: (each.is_worse, each.since), reverse=True)
@@ -120,14 +120,13 @@ def points(nights: Sequence[Remembered], name: str, figure: str) -> Iterator[Poi
     series: dict[str, _Series] = {}
     for place, night in enumerate(nights):
         test = night.tests.get(name)
-        if test is None or (value := test.trends.get(figure)) is None:
+        if test is None or (value := test.figures.get(test.source_of(figure))) is None:
             continue
         same_load = series.setdefault(test.settings, _Series(KINDS[kind_of(figure)]))
         if test.is_partial:
             yield Point(place, value, is_partial=True)
         else:
-            was_named = (name, test.source_of(figure)) in night.named
-            yield same_load.add(place, value, test.contention, was_named=was_named)
+            yield same_load.add(place, value, test.contention, was_named=name in night.named)
 
 
 class _Sample(NamedTuple):
@@ -137,7 +136,7 @@ class _Sample(NamedTuple):
     level: float
     busy: float
     was_named: bool
-    """Whether its own night has named it, perhaps by nights that are forgotten now."""
+    """Whether its own night has named any figure of the test as a regression."""
 
 
 class _Series:
@@ -201,7 +200,8 @@ class _Series:
                 streak.append(new)
                 return
             is_first_dip = streak[-1].night > self._baseline[-1].night
-            if not side and self._is_named and len(streak) > 1 and is_first_dip:
+            may_be_noise = is_first_dip and len(streak) > 1 and not self._is_far(streak[-1])
+            if not side and self._is_named and may_be_noise:
                 self._baseline.append(new)
                 return
         if not (self._is_named and self._is_worse) and not any(each.was_named for each in streak):
@@ -209,7 +209,7 @@ class _Series:
         self._streak, self._side, self._is_named = [], side, False
         if side:
             self._begin_streak(new, halfway=(usual.median + new.level) / 2)
-        elif not new.was_named:
+        elif not (new.was_named and len(self._baseline) < _SETTLED):  # The range is still wide.
             self._baseline.append(new)
 
     def _begin_streak(self, new: _Sample, halfway: float) -> None:
@@ -229,8 +229,11 @@ class _Series:
             return True
         if len(self._baseline) < _SETTLED or (kind.has_spikes and not is_worse):
             return False
-        is_far = bool(self._range(self._baseline, last, stretch=2).side_of(last.level))
+        is_far = self._is_far(last)
         return len(self._streak) >= _CONFIRMED or (is_worse and is_far and not kind.has_spikes)
+
+    def _is_far(self, sample: _Sample) -> bool:
+        return bool(self._range(self._baseline, sample, stretch=2).side_of(sample.level))
 
     def _range(self, samples: Sequence[_Sample], new: _Sample, stretch: float = 1) -> Range:
         """Return the levels that these samples lead us to expect of a new one."""

@@ -86,6 +86,12 @@ def test_a_rare_bug_does_not_alternate_once_it_is_known_to_be_rare(tmp_path, see
     assert {state(made) for made in play(tmp_path, f"F. {story}")} == {"-", "not-seen", "ongoing"}
 
 
+@pytest.mark.parametrize(("tonight", "span"), [("FFF", "c6..c7"), ("FF.", "c3..c7")])
+def test_a_rare_bug_is_bisected_from_further_back(tmp_path, tonight, span):
+    *_, last = play(tmp_path, "... " * 6 + tonight)
+    assert f" {span} " in bugs_of(last)[0].bisect
+
+
 def test_a_bug_keeps_its_commits_and_its_one_report_for_months(tmp_path, monkeypatch):
     monkeypatch.setattr("labrys.control.suite.changes.EARLIER_MAX", 3)
     bugs = [bug for made in play(tmp_path, "." + " F. .." * 6) for bug in bugs_of(made)]

@@ -81,6 +81,9 @@ def timed(latency_ms, test="a", **changes):
             id="it settles, is fixed and returns",
         ),
         pytest.param("p99_ms", [*STEADY, 100, 20_000, 9e6], {8: 6}, id="ever worse"),
+        pytest.param(
+            "downtime_s", [2] * 5 + [13, 13, 2, 13], {5: 5, 6: 5, 8: 8}, id="fixed for a night"
+        ),
         pytest.param("failover_s", [0.4, 0.5, 0.3, 0.4, 0.4, 2], {5: 5}, id="a slow election"),
     ],
 )
