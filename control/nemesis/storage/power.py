@@ -98,6 +98,8 @@ class Power(CrashFault):
         self._flush_set_up = options.flush_set_up
         self._given_expire_s = options.expire_s
         self._layer = Layer(env, system)
+        self._maybe_alive: set[str] = set()
+        """The nodes whose disks have stopped, but whose kills were not confirmed."""
 
     @classmethod
     def obstacle(cls, environment: str) -> str | None:
@@ -120,6 +122,7 @@ class Power(CrashFault):
         """Stop the disks of the targets, kill their databases, and drop unflushed writes."""
         _, unreachable = each(planned.targets, lambda node: self._layer.command(node, "cut"))
         killed = super().apply(planned)
+        self._maybe_alive.update(killed.errors)
         gone = [node for node in killed.done if node not in unreachable]
         plan = planned.plan
 
@@ -154,6 +157,9 @@ class Power(CrashFault):
 
     def cure(self, node: str) -> bool:
         """Restore the disk, and start the process if it is dead."""
+        if node in self._maybe_alive:  # No process may see its own writes disappear.
+            self.system.kill(node)
+            self._maybe_alive.discard(node)
         self._layer.restore(node)
         return self.start(node)
 

@@ -12,6 +12,7 @@ from pathlib import Path, PurePosixPath
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from labrys.control.disks.fuse import CONTROL
+from labrys.control.disks.layer import _READ_ANSWER
 from labrys.control.environments import process
 from labrys.control.environments.scripts import run_script
 from labrys.control.environments.supervisor import Origin, supervisor_of
@@ -48,7 +49,7 @@ grep -hs -e ^Rss -e ^VmHWM $statuses
 _SIZE: Final = f"""\
 control=$1/{CONTROL.decode()}
 [ -e "$control" ] || exec du -skx "$@"
-{{ printf '{{"do": "status"}}' >&3 && exec cat <&3; }} 3<>"$control"
+{{ printf '{{"do": "status"}}' >&3 && exec {_READ_ANSWER}; }} 3<>"$control"
 """
 
 

@@ -10,10 +10,11 @@ import pytest
 from tests.control.disks.disk_scenarios import ALWAYS, EXPECTED, INSTALLED, PLANS
 from tests.control.environments.inside import run_inside
 from tests.control.nemesis.nemesis_fakes import FIVE, FakeEnvironment, FakeSystem
-from tests.whole_runs import LIGHT, WholeRun, eventually
+from tests.whole_runs import LIGHT, WholeRun, eventually, labrys
 
 from labrys.control.disks import fuse, layer
-from labrys.control.errors import UsageError
+from labrys.control.environments.base import Output
+from labrys.control.errors import ClusterError, UsageError
 from labrys.control.nemesis.nemesis import PACKAGES, needs_of, parse_faults
 from labrys.control.nemesis.storage.disk import Disk, DiskOptions
 from labrys.control.nemesis.storage.power import Power, PowerOptions
@@ -250,3 +251,37 @@ tell([differences(Path(play.system.data_dir("n1"), f"r{seed}"), plain / f"r{seed
         assert run.process.returncode == 0, out
         kinds = run.results()["checkers"]["coverage"]["data"]["kinds"]
         assert all(kinds[kind]["bit"] for kind in ("disk", "power")), kinds
+
+
+@pytest.mark.parametrize("said", ["", '{"token": "1", "fai'])
+def test_a_lost_response_is_not_taken_for_a_missing_disk(said: str) -> None:
+    env = FakeEnvironment()
+    env.answers = {"n1": Output(0, said, ""), "n2": Output(0, "{}", "")}
+    disks = layer.Layer(env, FakeSystem())
+    assert disks.lift("n2") == {}
+    with pytest.raises(ClusterError, match="response to the command lift was lost"):
+        disks.lift("n1")
+
+
+def test_a_process_that_may_have_survived_a_power_failure_is_killed_before_the_power_is_back():
+    env, system = FakeEnvironment(), FakeSystem()
+    env.answers = dict.fromkeys(FIVE, Output(0, '{"token": "1"}', ""))
+    power = Power(env, system, PowerOptions(targets=(("n1",),)))
+    system.refusing.add(("kill", "n1"))
+    assert power.apply(power.settle(power.plan(0, "seed"))).errors
+    system.refusing.clear()
+    system.calls.clear()
+    assert not power.undo().errors
+    assert system.calls.index(("kill", "n1")) < system.calls.index(("start", "n1"))
+
+
+@pytest.mark.integration(needs=("netns", "fuse"))
+def test_disks_work_with_a_cat_that_reads_nothing_from_their_control_files(tmp_path, monkeypatch):
+    cat = tmp_path / "cat"
+    cat.write_text('#!/bin/sh\n[ $# = 0 ] && [ -f /dev/stdin ] || exec /bin/cat "$@"\n')
+    cat.chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    plan = "[{at_s: 0.5, hold_s: 1, kind: disk, options: {modes: [readonly], targets: [[n2]]}}]"
+    flags = ["--env", "netns", "--nodes", "3", "--rate", "40", "--time-limit", "3"]
+    done = labrys("test", *flags, "--fault-plan", plan, "--runs-dir", str(tmp_path / "runs"))
+    assert done.returncode == 0, done.stdout + done.stderr
