@@ -62,6 +62,9 @@ class FaultEvent(msgspec.Struct, frozen=True, omit_defaults=True):
     time during the wait. A fault at the end of a move has no `waited_s`."""
     shadows_built_in: bool = False
     """Whether this is a user's own fault that has the name of a built-in kind."""
+    log_lines: dict[str, dict[str, int]] = {}
+    """On applied or failed, if the fault can excuse a crash of a real node: how many lines each log
+    of its targets had before it began."""
 
 
 def _event_text(at: Mapping[str, Any], *, is_brief: bool = False) -> str:

@@ -124,7 +124,7 @@ def with_faults(
 
     `_lost_files` has the ids of the power failures that took something.
     """
-    faults = applied(events, _lost_files)
+    faults = applied(events, _lost_files, _with_unconfirmed=True)
     if not events:
         return dict(results)
     operations: dict[int, Operation] = {}
@@ -158,8 +158,16 @@ def with_faults(
     }
 
 
-def applied(events: Sequence[FaultEvent], _lost_files: Collection[int] = ()) -> list[Applied]:
-    """Return the faults that were applied, in order."""
+def applied(
+    events: Sequence[FaultEvent],
+    _lost_files: Collection[int] = (),
+    *,
+    _with_unconfirmed: bool = False,
+) -> list[Applied]:
+    """Return the faults that were applied, in order.
+
+    `_with_unconfirmed` adds faults whose injection failed: only the response may have been lost.
+    """
     stories: dict[int, list[FaultEvent]] = {}
     for event in events:
         stories.setdefault(event.id, []).append(event)
@@ -167,13 +175,13 @@ def applied(events: Sequence[FaultEvent], _lost_files: Collection[int] = ()) -> 
     for story in stories.values():
         at = {event.stage: event.time for event in reversed(story)}
         looked = [event.bit for event in story if event.bit is not None]
-        if FaultStage.APPLIED not in at:
+        if FaultStage.APPLIED not in at and not (_with_unconfirmed and FaultStage.FAILED in at):
             continue
         targets = next((event.targets for event in story if event.targets), ())
         plan = next((event.plan for event in story if event.plan), {})
         end_ns = at.get(FaultStage.UNDONE, FOREVER)
-        is_unseen = bool(looked) and not any(looked)
-        start_ns = at[FaultStage.APPLIED]
+        is_unseen = bool(looked) and not any(looked) and not any(event.error for event in story)
+        start_ns = at.get(FaultStage.APPLIED, story[0].time)
         fell_at = next((event.at for event in story if "place" in event.at), None)
         kind, has_lost = story[0].kind, story[0].id in _lost_files
         is_own = story[0].shadows_built_in
@@ -190,6 +198,8 @@ def applied(events: Sequence[FaultEvent], _lost_files: Collection[int] = ()) -> 
 
 def _note(story: Sequence[FaultEvent]) -> str:
     """Return what a reader has to know about the outcome of a fault, if anything."""
+    if not any(event.stage is FaultStage.APPLIED or event.bit for event in story):
+        return "not confirmed"
     seen = [(node, facts) for event in story for node, facts in event.observed.items()]
     late = [node for node, facts in seen if isinstance(facts, dict) and facts.get("grace_ran_out")]
     return f"{','.join(late)} killed when the grace period ran out" if late else ""

@@ -93,6 +93,7 @@ class Ledger:
         error: str | None = None,
         at: Mapping[str, Any] | None = None,
         _shadows_built_in: bool = False,
+        _log_lines: Mapping[str, dict[str, int]] | None = None,
     ) -> FaultEvent:
         """Write one event with the current time, flush it to disk and return it.
 
@@ -115,6 +116,7 @@ class Ledger:
                 error=error,
                 at=dict(at or {}),
                 shadows_built_in=_shadows_built_in,
+                log_lines=dict(_log_lines or {}),
             )
             self._append(msgspec.json.encode(event) + b"\n")
             self._is_new = False

@@ -110,8 +110,12 @@ class BaseEnvironment(ABC, Generic[_MachineT]):
 
     def _log_lines(self, machine: BaseMachine[Any]) -> Iterator[str]:
         for at_ms, text in machine.log:
-            at = self._started_at + timedelta(milliseconds=at_ms - EPOCH_MS)
-            yield f"{at.isoformat(timespec='milliseconds').replace('+00:00', 'Z')} {text}"
+            yield self._line_start(at_ms - EPOCH_MS) + text
+
+    def _line_start(self, elapsed_ms: int) -> str:
+        """Return the timestamp with which a stored line of this moment begins."""
+        at = self._started_at + timedelta(milliseconds=elapsed_ms)
+        return f"{at.isoformat(timespec='milliseconds').replace('+00:00', 'Z')} "
 
     def destroy(self) -> None:
         """End the simulation."""

@@ -46,8 +46,8 @@ def bends(events: Iterable[FaultEvent], node: str) -> list[Bend] | None:
             plans[event.id] = event.plan
         if event.targets:
             targets[event.id] = event.targets
-        if event.stage is FaultStage.APPLIED:
-            starts[event.id] = event.time
+        if event.stage in (FaultStage.APPLIED, FaultStage.FAILED):
+            starts.setdefault(event.id, event.time)
         if event.stage is FaultStage.UNDONE:
             ends[event.id] = event.time
     touched = [id_ for id_ in starts if node in targets.get(id_, ())]

@@ -6,6 +6,9 @@ nodes that the fault can have affected, and only for as long as its effect can l
 A disk fault that returned errors notes the numbers of the lives that met it, as `lives`, and how
 old the last one was at the repair, as `age_ms`. Damage to files notes the first life after it, as
 `life`. Earlier releases noted neither: then it may have been any.
+
+If a step of such a fault failed and no evidence came from the node, only the response may have been
+lost. The fault is then *unconfirmed*: a crash in its time is neither a finding nor excused.
 """
 
 import math
@@ -14,12 +17,20 @@ from typing import Any, Final, NamedTuple
 
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import FOREVER
-from labrys.checkers.run._logs.marks import LOG_TICK_NS
+from labrys.checkers.run._logs.dating import Written
+from labrys.checkers.run._logs.marks import OOM, OWN_FAULT, STOPPING, TIME_SKIP, End
 
 AFTER_REPAIR_NS: Final = 10 * 10**9
 """How long a process may still be affected after its disk is repaired or its clock catches up."""
 _WITHOUT_ERRORS: Final = frozenset({"slow", "hang"})
 _LOSES_DATA: Final = "lost-flush"
+_MAY_EXCUSE: Final = ("disk", "corrupt", "oom")
+"""The faults whose evidence can excuse a crash."""
+_KIND_BY_MARK: Final = {OOM: "oom", STOPPING: "restart", TIME_SKIP: "age"}
+EXCUSING_KINDS: Final = frozenset({*_MAY_EXCUSE, *_KIND_BY_MARK.values()})
+"""The built-in faults that can excuse a line of a log."""
+_END_KNOWN_WITHIN_NS: Final = 10**9
+"""How far off the recorded time of a process's end may be."""
 _DELAYS: Final = frozenset({"pause", "freeze", "slow-cpu"})
 """Faults that can keep a process from ending."""
 _END_NO_PROCESS: Final = frozenset(
@@ -94,35 +105,56 @@ class Excuses:
         self._node = node
         self._plans = {event.id: event for event in faults if event.stage is FaultStage.PLANNED}
         self._events = [event for event in faults if self._was_aimed(event)]
+        self._stories: dict[int, list[FaultEvent]] = {}
+        for event in self._events:
+            self._stories.setdefault(event.id, []).append(event)
         self._bad_disks = [*self._seen("disk"), *self._seen("corrupt")]
         # One that failed may have damaged files before, without any evidence.
         known = {event.id for event, _ in self._bad_disks}
         failed = (event for event in self._events if event.kind == "corrupt" and event.error)
         self._bad_disks += [(event, {}) for event in failed if event.id not in known]
 
-    def bad_disk(self, life: int, age_ms: int | None, reports_ns: Sequence[int]) -> str | None:
+    def bad_disk(self, life: int, age_ms: int | None, reports: Sequence[Written]) -> str | None:
         """Return what was wrong with the disk of this life at that age, or at any if it is None.
 
-        `reports_ns` are the times at which the process reported a crash, if they are known.
+        Each of the process's `reports` of a crash must be from the time of such a fault.
         """
-        spans = [self._span(event) for event, _ in self._bad_disks]
-        if not all(any(begin <= at <= end for begin, end in spans) for at in reports_ns):
+        met = [event for event, facts in self._bad_disks if self._was_bad(event, facts, life, None)]
+        if not all(any(self._covers(event, report) for event in met) for report in reports):
             return None
         for event, facts in self._bad_disks:
-            if event.kind == "corrupt":
-                if life >= facts.get("life", 0):
-                    return "its files were damaged"
-            elif self._had_errors(event, facts, life, age_ms):
-                return "its disk had returned errors"
+            if self._was_bad(event, facts, life, age_ms):
+                is_damage = event.kind == "corrupt"
+                return "its files were damaged" if is_damage else "its disk had returned errors"
         return None
+
+    def unconfirmed(self, reports: Sequence[Written], ended_ns: int | None) -> str | None:
+        """Return the kind of an unconfirmed fault that may have caused the reports and the end."""
+        for last in self._unconfirmed():
+            began_ns = self._story(last)[0].time - _END_KNOWN_WITHIN_NS
+            is_in_time = ended_ns is None or began_ns <= ended_ns <= self._lasts_until_ns(last)
+            if is_in_time and all(self._covers(last, report) for report in reports):
+                return last.kind
+        return None
+
+    def is_before_cause(self, report: Written, end: End, ended_ns: int | None) -> bool:
+        """Whether a line is older than each fault during which its process ended."""
+        kinds = {_KIND_BY_MARK.get(mark, mark.removeprefix(f"{OWN_FAULT}:")) for mark in end.during}
+        causes = {event.id: event for event in self._events if event.kind in kinds}
+        earliest_ns = 0 if ended_ns is None else ended_ns - _END_KNOWN_WITHIN_NS
+        stories = [
+            self._story(last)
+            for last in causes.values()
+            if last.stage is not FaultStage.UNDONE or last.time >= earliest_ns
+        ]
+        if ended_ns is not None:
+            stories = [one for one in stories if one[0].time <= ended_ns + _END_KNOWN_WITHIN_NS]
+        return bool(stories) and all(report.is_before(story, self._node) for story in stories)
 
     def are_pending(self) -> bool:
         """Whether a fault is active whose evidence, once it is undone, may excuse a crash."""
         undone = {event.id for event in self._events if event.stage is FaultStage.UNDONE}
-        return any(
-            event.kind in ("disk", "corrupt", "oom") and event.id not in undone
-            for event in self._events
-        )
+        return any(event.kind in _MAY_EXCUSE and event.id not in undone for event in self._events)
 
     def had_bad_disk(self) -> bool:
         """Whether the node's disk ever returned errors, or its files were ever damaged."""
@@ -143,6 +175,11 @@ class Excuses:
                 f"the disk of {self._node} returned errors, after which a database may need manual "
                 "recovery"
             )
+        if any(
+            last.kind == "disk" and last_write_ns <= self._lasts_until_ns(last)
+            for last in self._unconfirmed()
+        ):
+            yield f"the disk of {self._node} may have returned errors: the fault was not confirmed"
         if until_ns < self.clock_caught_up_ns():
             yield (
                 f"the clock of {self._node} was set back, and a database may still be waiting for "
@@ -190,6 +227,14 @@ class Excuses:
     def _mode(self, event: FaultEvent) -> str | None:
         return self._plans.get(event.id, event).plan.get("mode")
 
+    def _unconfirmed(self) -> list[FaultEvent]:
+        """Return the last event of each unconfirmed fault that a process may rightly die of."""
+        events = [event for event in self._events if event.kind in _MAY_EXCUSE]
+        failed = {event.id for event in events if event.error}
+        failed -= {event.id for event in events if self._node in event.observed}
+        last = {event.id: event for event in events if event.id in failed}
+        return [event for event in last.values() if self._mode(event) not in _WITHOUT_ERRORS]
+
     def _disk_errors(self) -> list[FaultEvent]:
         """Return the evidence of the disk faults that returned errors there."""
         return [event for event, facts in self._seen("disk") if facts.get("failed")]
@@ -202,9 +247,11 @@ class Excuses:
                 if isinstance(facts, dict):
                     yield event, facts
 
-    def _had_errors(
+    def _was_bad(
         self, event: FaultEvent, facts: Mapping[str, Any], life: int, age_ms: int | None
     ) -> bool:
+        if event.kind == "corrupt":
+            return bool(life >= facts.get("life", 0))
         mode = self._mode(event)
         if mode in _WITHOUT_ERRORS or (facts and not (facts.get("failed") or facts.get("short"))):
             return False
@@ -217,11 +264,19 @@ class Excuses:
             return first <= life <= last
         return bool(event.time + (age_ms - facts["age_ms"]) * 10**6 <= self._limit_ns(event))
 
-    def _span(self, repair: FaultEvent) -> tuple[int, float]:
-        """Return the time in which a process may report the damage of a fault."""
-        planned = self._plans.get(repair.id, repair)
-        is_lasting = repair.kind == "corrupt" or planned.plan.get("mode") == _LOSES_DATA
-        return planned.time - LOG_TICK_NS, FOREVER if is_lasting else self._limit_ns(repair)
+    def _story(self, event: FaultEvent) -> list[FaultEvent]:
+        """Return all events of the same fault."""
+        return self._stories[event.id]
+
+    def _covers(self, repair: FaultEvent, report: Written) -> bool:
+        """Whether a report may be from the time in which a fault can have caused it."""
+        is_early = report.is_before(self._story(repair), self._node)
+        return not is_early and not report.is_after(self._lasts_until_ns(repair))
+
+    def _lasts_until_ns(self, last: FaultEvent) -> float:
+        """Return until when a process may report the damage of a fault."""
+        is_lasting = last.kind == "corrupt" or self._mode(last) == _LOSES_DATA
+        return FOREVER if is_lasting or last.stage is FaultStage.FAILED else self._limit_ns(last)
 
     def _limit_ns(self, repair: FaultEvent) -> float:
         """Return until when a process may end; a fault that delays it gives it more time."""

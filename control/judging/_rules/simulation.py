@@ -7,8 +7,9 @@ import msgspec
 
 from labrys.checkers.run import liveness as _liveness
 from labrys.checkers.run._logs.marks import INEXACT, TOO_EARLY, UNKNOWN_CALL, without_time
+from labrys.checkers.run._logs.tally import _AFTER_UNKNOWN_CALLS
 from labrys.checkers.run.availability import Availability
-from labrys.checkers.run.logs import _AFTER_UNKNOWN_CALLS, LogPatterns
+from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.run.messages import FLOOD, FLOOD_HINT, Messages
 from labrys.checkers.verdict import Cause, CheckResult, Verdict
 from labrys.control.environments._backends.table import backend_of

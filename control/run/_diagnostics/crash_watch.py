@@ -11,6 +11,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, cast
 
+import msgspec
+
 from labrys.checkers import kinds
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent
@@ -204,7 +206,9 @@ class CrashWatch:
     def _faults(self) -> Sequence[FaultEvent]:
         size = self._directory.ledger.stat().st_size
         if size != self._ledger[0]:
-            self._ledger = size, read_ledger(self._directory.ledger)
+            events = read_ledger(self._directory.ledger)
+            # The line numbers of an excerpt cannot be compared with the lengths of whole logs.
+            self._ledger = size, [msgspec.structs.replace(one, log_lines={}) for one in events]
         return self._ledger[1]
 
     def _crashes(

@@ -19,6 +19,7 @@ from labrys.control.environments.base import on_nodes
 from labrys.control.environments.supervisor import Origin, supervisor_of
 from labrys.control.errors import ClusterError
 from labrys.control.run._diagnostics.log_followings import Following, OnNode, Simulated
+from labrys.control.run._diagnostics.log_lengths import count_lines
 from labrys.control.run._diagnostics.log_mirror import BesideContainer, Mirrored, on_faulty_disk
 from labrys.control.run._diagnostics.log_names import is_match
 from labrys.control.store._files.log_files import folder_of
@@ -68,6 +69,11 @@ class LogFiles:
                 followings.append(Mirrored(self._backend, self._system, part, node, into))
                 if patterns := on_faulty_disk(part, node):
                     followings.append(BesideContainer(part, node, patterns))
+
+    def lengths(self, node: str) -> dict[str, int]:
+        """Return how many lines the output and each copy of a real node have so far."""
+        part = next(part for part in parts_of(self._system) if node in part.nodes)
+        return count_lines(part, node, self.local_copies.get(node))
 
     def end(self) -> None:
         """Copy the last lines. Call it after the nodes have stopped, while their disks exist."""

@@ -58,11 +58,13 @@ class Follower:
         *,
         keeps_open: bool = True,
         busy_looks: int = 3,
+        line_start: Callable[[], str] = str,
     ) -> None:
         """`life` returns the number of the node's last process, and whether that has ended.
 
         Only the name in a pattern has wildcards. If a file vanishes after it has grown in each of
-        the last `busy_looks` looks, its end counts as missing.
+        the last `busy_looks` looks, its end counts as missing. `line_start` returns the text to put
+        before each line that is copied now.
         """
         self._patterns = patterns
         self._folder = folder
@@ -70,6 +72,7 @@ class Follower:
         self._marks = marks
         self._keeps_open = keeps_open
         self._busy_looks = busy_looks
+        self._line_start = line_start
         self._streams: list[Stream] = []
         self._retired: list[Stream] = []
         self._stamps: dict[str, tuple[int, int, int]] = {}
@@ -329,6 +332,8 @@ class Follower:
         if self._lives.get(name) != number:
             self._lives[name] = number
             text = f"{self._marks.started}: life={number}\n".encode() + text
+        if start := self._line_start().encode():
+            text = b"".join(start + line for line in text.splitlines(keepends=True))
         os.makedirs(self._folder, exist_ok=True)
         with open(os.path.join(self._folder, name), "ab") as copy:
             copy.write(text)

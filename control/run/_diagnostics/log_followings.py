@@ -85,7 +85,8 @@ class Simulated:
         from labrys.control.sim.base_environment import simulated
         from labrys.control.sim.own.machine import OwnMachine
 
-        machine = simulated(part.env).machines[node]
+        env = simulated(part.env)
+        machine = env.machines[node]
         assert isinstance(machine, OwnMachine), "it runs a program"
         self._machine = machine
         self._patterns = [*map(PurePosixPath, part.log_files)]
@@ -94,7 +95,12 @@ class Simulated:
         self._given: set[Path] = set()
         # No file stays open, because a snapshot shares its descriptors with other runs.
         self._follower = Follower(
-            self._real_patterns, str(machine.logs / FOLDER), self._now, MARKS, keeps_open=False
+            self._real_patterns,
+            str(machine.logs / FOLDER),
+            self._now,
+            MARKS,
+            keeps_open=False,
+            line_start=lambda: env._line_start(env.world.now_ns // 10**6),
         )
         if not machine._lives:  # `install` may have written to them.
             folders = ((each, machine.written_folder(each.parent)) for each in self._patterns)

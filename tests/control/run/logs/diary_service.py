@@ -51,14 +51,23 @@ def misbehave():
         chatter(float(habit.removeprefix("chatters-")))
 
 
+def save(key, value):
+    try:
+        print(json.dumps([key, value]), file=store, flush=True)
+        os.fsync(store.fileno())
+    except OSError:
+        if habit == "complains":
+            print("AssertionError: the flush failed", file=log, flush=True)
+        raise
+
+
 class Handler(socketserver.StreamRequestHandler):
     def handle(self):
         for request in self.rfile:
             key, *value = json.loads(request)
             with lock:
                 if value:
-                    print(json.dumps([key, *value]), file=store, flush=True)
-                    os.fsync(store.fileno())
+                    save(key, *value)
                     is_first, values[key] = not values, value[0]
                     if is_first:
                         misbehave()

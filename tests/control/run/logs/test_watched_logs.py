@@ -77,6 +77,24 @@ def test_no_line_is_hidden(run, place, to, habit, fault, line, verdict):
     assert results["verdict"] == verdict or (fault and results["verdict"] == "unknown"), said
 
 
+@TWINS
+@pytest.mark.parametrize(
+    ("place", "to"),
+    [
+        case("sim", "file"),
+        case("netns", "file"),
+        case("netns", "output", is_nightly=True),
+        case("docker", "file", is_nightly=True),
+        case("image", "file", is_nightly=True),
+        case("image", "output", is_nightly=True),
+    ],
+)
+def test_a_disk_fault_excuses_only_later_lines(run, place, to, line, verdict):
+    disk = {"kind": "disk", "hold_s": 1, "options": {"modes": ["error"], "operations": ["fsync"]}}
+    results, said = run(place, "--to-the-end", fault=disk, to=to, habit="complains", line=line)
+    assert results["checkers"]["logs"]["verdict"] == verdict, said
+
+
 @pytest.mark.parametrize(("place",), [case("netns"), case("image", is_nightly=True)])  # noqa: PT006
 def test_a_crash_ends_the_run_and_has_a_time_and_last_words(run, place, tmp_path):
     results, said = run(place, time_limit=200, to="output", habit="aborts", line="what(): no room")
