@@ -3,8 +3,8 @@
 Its text is run on a node, so it uses only the standard library and what `node_logs` provides.
 
 A file that does not continue its `Stream` has been replaced. The rest of the stream is then looked
-for in the file that is still open, and in files with a similar name. What a new file has in common
-with a known stream is not copied again.
+for in the file that is still open, and in the files that `Rotations` finds. What a new file has in
+common with a known stream is not copied again.
 
 The copy says which process wrote its lines. Changes between two processes are the work of a fault,
 such as a power failure, so they are not taken for new lines.
@@ -17,7 +17,8 @@ from contextlib import ExitStack, suppress
 from typing import IO, NamedTuple
 
 from labrys.control._secrets import compressed
-from labrys.control.run._diagnostics.log_names import matching, similar
+from labrys.control.run._diagnostics.log_names import matching
+from labrys.control.run._diagnostics.log_rotations import Rotations
 from labrys.control.run._diagnostics.log_streams import (
     HEAD_BYTES,
     PIECE_BYTES,
@@ -75,8 +76,13 @@ class Follower:
         self._line_start = line_start
         self._streams: list[Stream] = []
         self._retired: list[Stream] = []
+        self._rotations = Rotations(folder)
+        self._named: set[str] = set()
+        """The files that matched a pattern in the last look."""
         self._stamps: dict[str, tuple[int, int, int]] = {}
         self._archives: set[tuple[int, bytes, bytes]] = set()
+        self._unrelated: set[tuple[int, bytes, bytes]] = set()
+        """The compressed files that were unpacked only to see whether they continue a stream."""
         self._resting: dict[str, int] = {}
         """By compressed file that may still grow: for how many looks it has stayed the same."""
         self._copies: dict[str, str] = {}
@@ -90,6 +96,8 @@ class Follower:
 
     def skip(self, patterns: Iterable[str]) -> None:
         """Regard the present contents of these files as older than the run."""
+        patterns = [*patterns]
+        self._rotations.skip({*patterns, *matching(patterns)})
         for path in matching(patterns):
             with suppress(OSError), open(path, "rb", buffering=0) as file:  # `look` reports it.
                 status = os.fstat(file.fileno())
@@ -106,7 +114,7 @@ class Follower:
         number, is_dead = self._life()
         is_ending = is_last or (is_dead and number != self._settled)
         is_thorough = is_thorough or is_ending
-        paths = matching(self._patterns())
+        paths = self._named = matching(self._patterns())
         self.matched.update(map(os.path.basename, paths))
         missed = [one for one in self._streams if one.path is None and one.file is None]
         replaced = [one for one in [*self._streams] if not self._follow(one, is_ending=is_ending)]
@@ -118,9 +126,15 @@ class Follower:
             if self._lives.get(self._copies.get(stream.origin, "")) != self._life()[0]:
                 stream.busy_looks = 0
         followed = {stream.path for stream in self._streams}
-        rotated = {path for stream in (*replaced, *missed) for path in similar(stream.origin)}
-        for path in sorted({*paths, *rotated} - followed, reverse=True):  # Older parts come first.
+        lost = (*replaced, *missed)
+        rotated = {path for stream in lost for path in self._rotations.candidates(stream)}
+        parts = self._rotations.parts() - paths
+        for path in sorted({*paths, *rotated} - followed - parts, reverse=True):  # Oldest first.
             self._examine(path, is_named=path in paths, is_thorough=is_thorough or path in rotated)
+        if is_ending:
+            self._rotations.look_in_subfolders(paths)
+        for path in sorted(self._rotations.parts() - paths - {one.path for one in self._streams}):
+            self._examine(path, is_named=True, is_thorough=is_thorough or bool(lost))
         for stream in [one for one in self._streams if one.path is None]:
             # A listing that was made during a rotation can lack a file, so it gets a second look.
             is_gone = stream.file is None and (stream.is_continued or stream in missed)
@@ -209,7 +223,10 @@ class Follower:
                 if is_named and not self._is_between_lives():
                     self._add_gap(path, f"{os.path.basename(path)}: {error.strerror}")
                 return
-            self._stamps[path] = stamp
+            if is_named:
+                self._stamps[path] = stamp
+                if self._is_old_part(path, file):
+                    return
             if format_ is not None:
                 self._resting[path] = self._resting.get(path, 0) + 1 if is_same else 0
                 if is_thorough or self._resting[path] > _REST_LOOKS:
@@ -219,10 +236,14 @@ class Follower:
                 stream.file = file
                 opened.pop_all()
 
+    def _is_old_part(self, path: str, file: IO[bytes]) -> bool:
+        return path not in self._named and self._rotations.is_older(file)
+
     def _unpack(self, path: str, file: IO[bytes], format_: str, *, is_named: bool) -> None:
-        if (signature := signature_of(file)) in self._archives:
+        signature = signature_of(file)
+        if signature in self._archives or (signature in self._unrelated and not is_named):
             return
-        self._archives.add(signature)
+        (self._archives if is_named else self._unrelated).add(signature)
         with tempfile.TemporaryFile(buffering=0) as plain:
             try:
                 plain.writelines(compressed.unpacked(file, format_))
@@ -235,7 +256,10 @@ class Follower:
                 mark = self._marks.left_out if is_harmless else self._marks.gap
                 if is_named:
                     self._note(path, f"{mark}{os.path.basename(path)} {error}")
+            if is_named and self._is_old_part(path, plain):
+                return
             if stream := self._begin(path, plain, is_named=is_named):
+                self._archives.add(signature)
                 stream.path, stream.busy_looks = None, 0
 
     def _begin(self, path: str, file: IO[bytes], *, is_named: bool) -> Stream | None:
@@ -248,6 +272,8 @@ class Follower:
             stream.origin, stream.unfinished_line = earlier.origin, earlier.unfinished_line
             earlier.unfinished_line, earlier.is_continued = b"", True
             earlier.close()
+            if not is_named:
+                self._rotations.learn(path, earlier.origin)
         if self._is_between_lives() and self._is_damaged(path, file):
             offset = os.fstat(file.fileno()).st_size
         stream.move_to(file, offset)
@@ -257,11 +283,13 @@ class Follower:
 
     def _known(self, path: str, file: IO[bytes]) -> tuple[int, Stream | None]:
         """Return how much of a file was read under another name, and from which stream."""
-        size = os.fstat(file.fileno()).st_size
+        inode, size, _ = stamp_of(os.fstat(file.fileno()))
         found: tuple[int, Stream | None] = 0, None
         for stream in (*self._retired, *self._streams):
             is_moved = stream.file is not None and is_same_file(stream.file, file)
-            if stream.path == path or not (is_moved or may_be_copy(path, stream)):
+            # Inodes are reused, for example by a new log that begins with the same lines.
+            may_be_moved = is_moved or (inode == stream.inode and path not in self._named)
+            if stream.path == path or not (may_be_moved or may_be_copy(path, stream)):
                 continue
             if (
                 stream.offset >= found[0]

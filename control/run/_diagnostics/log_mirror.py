@@ -17,7 +17,7 @@ from labrys.control.environments.supervisor import supervisor_of
 from labrys.control.errors import ClusterError
 from labrys.control.run._diagnostics.log_follower import Follower
 from labrys.control.run._diagnostics.log_followings import MARKS, WITHIN_S, OnNode
-from labrys.control.run._diagnostics.log_names import is_match, stem_of
+from labrys.control.run._diagnostics.log_names import DEPTH_MAX, is_match, stem_of
 from labrys.control.systems.base import KeepsData
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.control.temporary import temporary_folder
@@ -113,35 +113,36 @@ class Mirrored:
             self._follower.look(is_thorough=True, is_last=is_last)
 
     def _mirror(self) -> None:
+        copied: set[Path] = set()
         for folder in {pattern.parent for pattern in self._patterns}:
             names = [pattern.name for pattern in self._patterns if pattern.parent == folder]
-            into = Path(f"{self._root}{folder}")
-            into.mkdir(parents=True, exist_ok=True)
-            copied = self._copy_folder(folder, names, into)
-            for file in into.iterdir():
-                if file.is_file() and file.name not in copied:
-                    file.unlink()
+            copied |= self._copy_folder(folder, names, Path(f"{self._root}{folder}"))
+        for file in [*self._root.rglob("*")]:
+            if file.is_file() and file not in copied:
+                file.unlink()
 
-    def _copy_folder(self, folder: PurePosixPath, patterns: Sequence[str], into: Path) -> set[str]:
+    def _copy_folder(self, folder: PurePosixPath, patterns: Sequence[str], into: Path) -> set[Path]:
         """Copy the files that match, and those that they may have been rotated to."""
         from labrys.control.environments.docker._containers.inside import NoFolderError, archive_of
 
-        wanted = [*patterns, *(f"{stem_of(name)}.*" for name in self._follower.matched)]
+        stems = {*map(stem_of, self._follower.matched)}
+        wanted = [*patterns, *(stem + rest for stem in stems for rest in (".*", "[-_][0-9]*"))]
         copied, until_s = set(), time.monotonic() + WITHIN_S
         with (
             suppress(NoFolderError),
             archive_of(self._env, self._node, str(folder), WITHIN_S) as archive,
         ):
             for member in archive:
-                name = str(PurePosixPath(member.name))
-                is_wanted = any(is_match(name, pattern) for pattern in wanted)
-                if member.isfile() and "/" not in name and is_wanted:
+                name = PurePosixPath(member.name)
+                is_near = len(name.parts) <= DEPTH_MAX + 1 and {"/", ".."}.isdisjoint(name.parts)
+                if member.isfile() and is_near and any(is_match(name.name, one) for one in wanted):
+                    (into / name).parent.mkdir(parents=True, exist_ok=True)
                     began_s, content = time.monotonic(), archive.extractfile(member)
                     assert content is not None, f"{name} is a file"
                     with (into / name).open("wb") as copy:
                         shutil.copyfileobj(content, copy)
                     os.utime(into / name, (member.mtime, member.mtime))
-                    copied.add(name)
+                    copied.add(into / name)
                     until_s += time.monotonic() - began_s
                 elif time.monotonic() > until_s:
                     raise ClusterError(

@@ -22,7 +22,7 @@ class Stream:
         """The path under which it was first seen, which names its copy."""
         self.path: str | None = path
         self.file: IO[bytes] | None = None
-        self.offset = 0
+        self.inode = self.offset = 0
         self.head = self.last = self.unfinished_line = b""
         self.is_old = True
         """Whether everything that it had so far was already known."""
@@ -38,13 +38,14 @@ class Stream:
 
     def move_to(self, file: IO[bytes], offset: int) -> None:
         """Regard a file as read up to an offset."""
-        self.offset = offset
+        self.inode, self.offset = os.fstat(file.fileno()).st_ino, offset
         self.head = read_at(file, 0, min(offset, HEAD_BYTES))
         self.last = read_at(file, max(0, offset - _LAST_BYTES), min(offset, _LAST_BYTES))
 
     def new_text(self, file: IO[bytes]) -> Iterator[bytes]:
         """Read on, and yield the text in pieces. Zeros are holes, or room for later lines."""
-        at, size = self.offset, os.fstat(file.fileno()).st_size
+        status = os.fstat(file.fileno())
+        at, size, self.inode = self.offset, status.st_size, status.st_ino
         while piece := read_at(file, at, min(PIECE_BYTES, size - at)):
             if written := piece.rstrip(b"\0"):
                 added = bytes(min(at - self.offset, HEAD_BYTES)) + written

@@ -12,10 +12,10 @@ import time
 from contextlib import suppress
 
 from labrys.control._secrets import compressed
-from labrys.control.run._diagnostics import log_follower, log_names, log_streams
+from labrys.control.run._diagnostics import log_follower, log_names, log_rotations, log_streams
 from labrys.control.run._diagnostics.log_follower import Follower, Marks
 
-NEEDS = compressed, log_names, log_streams, log_follower
+NEEDS = compressed, log_names, log_streams, log_rotations, log_follower
 NAME = "labrys-logs"
 """The name of the process on a node. A faulty disk spares its reads."""
 READY, LAST, ENDED = "ready", "last", "ended"

@@ -165,3 +165,50 @@ def test_an_unreadable_file_is_a_gap_unless_it_was_seen_before(tmp_path, was_rot
         "one",
         f"{mark}: db.log.1.lz4 is compressed with lz4, which labrys cannot unpack",
     ]
+
+
+def rotate_to(rig, name):
+    (path := rig.folder / name).parent.mkdir(parents=True, exist_ok=True)
+    if name.endswith(".gz"):
+        path.write_bytes(gzip.compress(rig.log.read_bytes()))
+        rig.log.unlink()
+    else:
+        rig.log.rename(path)
+    rig.add()
+
+
+@pytest.mark.parametrize("keeps_open", [True, False])
+@pytest.mark.parametrize("burst", [1, 3])
+@pytest.mark.parametrize(
+    "name",
+    [
+        *("archive/db.log.{}", "old/2031/db-{}.log.gz", "../archive/db.log.{}", "part-{}.txt"),
+        *("db-2031-05-06.{}.log", "db.{}.log", "db_{}.log.gz"),
+    ],
+)
+def test_parts_with_other_names_or_folders_are_all_read(tmp_path, name, burst, keeps_open):
+    (folder := tmp_path / "logs").mkdir()
+    rig, written = Rig(folder, "db.log", keeps_open=keeps_open), []
+    rig.add("from an earlier run")
+    rotate_to(rig, name.format(0))
+    rig.follower.skip(rig.patterns)
+    (folder / "db-audit.log").write_text("another log\n")
+    for is_seen in ([True] * 4 + [False] * burst) * 3:
+        written.append(f"line {len(written)}")
+        rig.add(written[-1])
+        if is_seen:
+            rig.look()
+        else:
+            rotate_to(rig, name.format(len(written)))
+    assert sorted(rig.own_lines()) == sorted(written)
+
+
+@pytest.mark.parametrize("name", ["archive/db.log.1", "db-2031-05-06.1.log"])
+def test_a_part_is_found_by_its_name_if_no_look_has_seen_its_lines(tmp_path, name):
+    rig = Rig(tmp_path, "db.log", keeps_open=False)
+    for other in ("tool/db.log", "tool/db.log.1", "db-2.log"):
+        rig.add("another log")
+        rotate_to(rig, other)
+    rig.add("one")
+    rotate_to(rig, name)
+    assert rig.own_lines() == ["one"]
