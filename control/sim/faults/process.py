@@ -19,11 +19,11 @@ from labrys.control.sim.faults._shared import AlwaysAvailable, watches
 from labrys.control.sim.simulator import SECOND_NS, Signal, World
 from labrys.control.systems.base import System
 
-MECHANISM: Final = "the process and its unflushed writes are lost"
+MECHANISM: Final = "the process ends; only raftkv also loses its unflushed writes"
 
 
 class SimKill(Kill):
-    """Kills the process and drops its unflushed writes, as in a power failure."""
+    """Kills the process. Only raftkv loses unflushed writes; other programs need `power`."""
 
     mechanism = MECHANISM
     _mix = (TIME, FILE, FILE, FILE, ACK, STALL)
