@@ -25,6 +25,7 @@ from labrys.control.nemesis.ledger import Ledger
 from labrys.control.nemesis.own import OwnFault
 from labrys.control.nemesis.package import FaultPackage, Outcome, Planned, each
 from labrys.control.nemesis.process.pause import Pause
+from labrys.control.nemesis.process.processes import ProcessFault
 
 
 @dataclass(eq=False)
@@ -50,6 +51,8 @@ class ActiveFaults:
         """Oldest first. A lane has one fault, unless an undo failed."""
         self._lock = threading.Lock()
         """For pauses, which a restart storm ends from its own threads."""
+        self.missed: frozenset[int] = frozenset()
+        """The faults that found a target waiting for its supervisor, and have had no effect."""
         self.down = DownNodes()
         self.down.on_keep = self._end_pauses
 
@@ -98,6 +101,21 @@ class ActiveFaults:
             }
             fault.held = outcome.done.keys() - missed
         self._check_pauses(fault.package)
+        if not outcome.bit and self._has_exited_target(fault, outcome):
+            self.missed |= {fault.id}
+
+    def _has_exited_target(self, fault: ActiveFault, outcome: Outcome) -> bool:
+        """Whether a target was dead, although no other fault kept it down."""
+        supervisor, package = self.down.supervisor, fault.package
+        nodes = [
+            node
+            for node in fault.planned.targets
+            if supervisor is not None and supervisor.is_watched(node)
+            if not self.down.is_kept(node, package.kind) and node not in self._frozen_nodes()
+        ]
+        if isinstance(package, ProcessFault):
+            return any(outcome.observed.get(node, {}).get("before") == State.DEAD for node in nodes)
+        return State.DEAD in each(nodes, package.system.state, in_parallel=False)[0].values()
 
     @contextmanager
     def undoing(self, package: FaultPackage, lane: int | None, *, resumes: bool) -> Iterator[None]:
@@ -148,6 +166,8 @@ class ActiveFaults:
 
     def _record_evidence(self, fault: ActiveFault, outcome: Outcome) -> None:
         """Record what a step has read back, if it can know whether the fault took effect."""
+        if outcome.bit:
+            self.missed -= {fault.id}
         if outcome.bit is not None:
             facts = {"observed": outcome.observed, "bit": outcome.bit}
             self.record(fault, FaultStage.EVIDENCE, targets=fault.planned.targets, **facts)

@@ -270,6 +270,10 @@ class FaultPackage(ABC):
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the plan of the fault number `turn`, counted from 0. A pure function."""
 
+    def _scheduled_plan(self, turn: int, seed: str) -> dict[str, Any]:
+        """Return the plan for a turn of a schedule, which may begin with the most useful faults."""
+        return self.plan(turn, seed)
+
     @abstractmethod
     def settle(self, plan: Mapping[str, Any]) -> Planned:
         """Return what `plan` means now, with the current leader, say. Changes nothing."""

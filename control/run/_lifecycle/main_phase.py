@@ -7,6 +7,13 @@ from typing import Final
 from labrys.checkers.history import MAIN
 from labrys.control.clients.router import Router
 from labrys.control.judging._rules.remarks import Awaited
+from labrys.control.nemesis._timing.owed import (
+    Owed,
+    Retries,
+    WithOwedFaults,
+    first_steps,
+    listed_steps,
+)
 from labrys.control.nemesis._timing.progress import Progress
 from labrys.control.run._deployment.clients import Clients, interpreter_for
 from labrys.control.run._deployment.deployment import Deployment
@@ -16,7 +23,7 @@ from labrys.control.run._lifecycle.journal import Journal
 from labrys.control.run._lifecycle.recording import Recording
 from labrys.control.run._lifecycle.stop import Stop
 from labrys.control.run._lifecycle.timeouts import Timeouts
-from labrys.control.spec._scenario.timing import Moves
+from labrys.control.spec._scenario.timing import FixedTimes, Listed, Moves
 from labrys.control.spec.spec import stream
 from labrys.control.store._load import Load
 from labrys.workloads import generator
@@ -130,9 +137,36 @@ class MainPhase:
             clients=spec.concurrency,
         )
         both = scenario.timing.generator(scenario, self._deployment.nemesis, progress)
+        if (owed := self._owed()) is not None:
+            rest = partial(Overtime, length_ns=0) if spec.regression else None
+            return WithOwedFaults(both, owed, rest)
         if spec.regression:
             return Overtime(both, round(spec.time_limit * 1e9))
         return generator.time_limit(spec.time_limit, both)
+
+    def _owed(self) -> Owed | None:
+        """Return what the time limit has to wait for, if the faults have fixed times.
+
+        Listed operations depend on the exact times of their faults, and simulated faults are never
+        late because of the machine. So neither kind of run changes before its time limit.
+        """
+        spec, nemesis = self._scenario.spec, self._deployment.nemesis
+        is_real = self._deployment.stage.is_real
+        has_times = type(self._scenario.timing) in (FixedTimes, Listed) and spec.fault_kinds
+        if not has_times or (spec._is_listed and not is_real):
+            return None
+        steps = listed_steps(spec.fault_plan)
+        is_elastic = is_real and bool(steps) and not spec._is_listed
+        if is_real and not spec.fault_plan:
+            steps = first_steps(nemesis.generator(spec.timetable))
+        retries = Retries(lambda: nemesis._active.missed, is_for_each=is_elastic)
+        return Owed(
+            nemesis._by_f,
+            steps,
+            round(spec.time_limit * 1e9),
+            None if spec._is_listed else retries,
+            keeps_gaps=is_elastic,
+        )
 
     def _started_ns(self) -> int:
         """Return when the system started, moved so that a preload is not taken for an election."""
