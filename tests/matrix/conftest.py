@@ -9,32 +9,19 @@ import pytest
 from tests.containers.engine import node_image, simulate_containers
 from tests.containers.own_cluster import docker as docker_command
 from tests.containers.sshd import Hosts
-from tests.matrix.table import SIMULATED
 
 from labrys.control.environments.docker.environment import DockerEnvironment
 
 HERE = Path(__file__).parent
 NODES = ("n1", "n2", "n3")
-# A lack of CPU excuses a hang, and other tests can cause one. test_earned.py covers that excuse.
-_ON_BUSY_MACHINE = """
-from labrys.control.run._diagnostics import doubts
-
-doubts._SHARE_MIN /= 10
-"""
 
 
 @pytest.fixture
-def store_fields(request, place, flaw, tmp_path):
+def store_fields(request, place, flaw):
     """The store with the `flaw` of a test in its `place`."""
     store = {"system": str(HERE / "system.py"), "system_options": {"flaw": flaw}}
     usual = {"workload": "set", "nodes": len(NODES), "seed": 1}
-    fields = {**store, **usual, **request.getfixturevalue(f"in_{place}")}
-    if flaw == "no-recovery" and place not in SIMULATED:
-        shutil.copy(HERE / "store.py", tmp_path)
-        file = tmp_path / "on_busy_machine.py"
-        file.write_text(Path(fields["system"]).read_text() + _ON_BUSY_MACHINE)
-        fields["system"] = str(file)
-    return fields
+    return {**store, **usual, **request.getfixturevalue(f"in_{place}")}
 
 
 @pytest.fixture

@@ -100,16 +100,6 @@ SAMPLE = {
 """The cells of `make test` and `make integration`."""
 
 
-def spare_s(place):
-    """Return how much longer a run lasts in this place, so that its last fault is not dropped.
-
-    On a busy machine, a fault on real nodes can take seconds, and the next one waits for it.
-    """
-    if place in SIMULATED:
-        return 0
-    return 6 if place in ("ssh", "compose") else 2
-
-
 def refusal(row, place, start):
     """Return words of the error with which a cell is refused before the start, or None."""
     if ROWS[row].fault is not KILL and start == "fixture":

@@ -30,11 +30,7 @@ def assert_cell(row, place, start, store_fields, tmp_path, request):
     def assert_it():
         rate = 40 if place in table.SIMULATED else 100  # there a flaw that shows once always does
         plan = {"fault_plan": [PARTITION, ROWS[row].fault], "time_limit": 4, "rate": rate}
-        plan |= ROWS[row].fields
-        plan["time_limit"] += table.spare_s(place)
-        if ROWS[row].flaw == "leaves" and place not in table.SIMULATED:
-            plan["time_limit"] = 15  # Faults wait for a restart, which is slow on a busy machine.
-        ended = getattr(starts, start)(tmp_path, store_fields | plan)
+        ended = getattr(starts, start)(tmp_path, store_fields | plan | ROWS[row].fields)
         request.node.user_properties.append(("matrix", (row, place, start, ended.outcome)))
         refusal = table.refusal(row, place, start)
         expected = REFUSED if refusal else ROWS[row].outcome

@@ -66,8 +66,7 @@ def test_a_cell(row, place, start, tmp_path, request):
     if finding == STALE_READ and place not in table.SIMULATED:
         # If the last two writes happen to overlap, the replicas differ, but neither read is stale.
         finding += f"|{CONTRADICTING_READS}"
-    fields = {"system_options": options, "seed": 1, "rate": 40}
-    fields["time_limit"] = 4 + table.spare_s(place)
+    fields = {"system_options": options, "seed": 1, "time_limit": 4, "rate": 40}
     ended = getattr(starts, start)(tmp_path, fields | request.getfixturevalue(system))
     request.node.user_properties.append(("matrix", (row, place, start, ended.outcome)))
     assert ended.outcome.partition(":")[0] == ("invalid" if finding else "valid"), ended.said
