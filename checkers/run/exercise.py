@@ -9,7 +9,7 @@ import msgspec
 
 from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
-from labrys.checkers.fault import FaultStage
+from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import _OK, MAIN, Operation, Phases
 from labrys.checkers.op import Op
 from labrys.checkers.run._logs.skim import batches
@@ -62,7 +62,14 @@ class Exercise(Measuring):
         """See `Measuring`."""
         faults_ns = sorted(one.time for one in evidence.faults if one.stage is FaultStage.APPLIED)
         snapshots = self._count_snapshots(evidence) if self._snapshot_logs else None
-        return _Exercised(self._model, self._functions, self._offers, faults_ns, snapshots)
+        return _Exercised(
+            self._model,
+            self._functions,
+            self._offers,
+            faults_ns,
+            snapshots,
+            has_spared_leader=_has_spared_leader(evidence),
+        )
 
     def _count_snapshots(self, evidence: Evidence) -> int:
         texts = ("\n".join(batch) for log in evidence.logs.values() for batch in batches(log))
@@ -77,7 +84,10 @@ class _Exercised:
         offers: Collection[str],
         faults_ns: list[int],
         snapshots: int | None,
+        *,
+        has_spared_leader: bool,
     ) -> None:
+        self._has_spared_leader = has_spared_leader
         self._snapshots = snapshots
         self._model = model
         self._offers = offers
@@ -148,6 +158,8 @@ class _Exercised:
     def _missing(self) -> Iterator[str]:
         if not self._faults_ns:
             yield "faults"
+        if self._has_spared_leader:
+            yield "isolating the leader"
         for f in sorted(self._unsuccessful):
             is_lacking = f == "delete" and f not in self._offers
             yield "deletes (the system does not offer them)" if is_lacking else f"a successful {f}"
@@ -156,6 +168,31 @@ class _Exercised:
         yield from ["texts"] if len(texts) == len(_TEXTS) else texts
         if self._snapshots == 0:
             yield "a snapshot (see --preload)"
+
+
+def _has_spared_leader(evidence: Evidence) -> bool:
+    """Whether the test has partitions and the system has a leader, which none of them cut off."""
+    faults, leaders = evidence.faults, evidence._leaders
+    has_leader = bool(leaders) or any(event.plan.get("no_leader") for event in faults)
+    if not has_leader or "partition" not in evidence.planned_faults:
+        return False
+    applied = {event.id for event in faults if event.stage is FaultStage.APPLIED}
+    return not any(
+        _isolates(event, leaders[event.id])
+        for event in faults
+        if event.kind == "partition" and event.id in applied and event.id in leaders
+    )
+
+
+def _isolates(partition: FaultEvent, node: str) -> bool:
+    """Whether a plan cuts off the node in both directions, alone or with a minority."""
+    grudge, side = partition.plan.get("grudge", {}), {*partition.targets}
+    shape, others = str(partition.plan.get("shape")), {*grudge.get(node, ())}
+    if not others or any(node not in grudge.get(other, ()) for other in others):
+        return False
+    is_between_roles = "/" in shape and "leader" not in shape
+    is_in_minority = node in side and side.isdisjoint(others) and not is_between_roles
+    return is_in_minority or shape.endswith("isolate-leader")
 
 
 def _size_bytes(value: Any) -> int:

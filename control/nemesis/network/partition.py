@@ -54,7 +54,10 @@ SHAPES: Final = tuple(shape for group in GROUPS for shape in group)
 
 _ISOLATE_LEADER: Final = "isolate-leader"
 _ISOLATED_BY_TURN: Final = 2
-"""The leader is isolated in this turn at the latest, counted from 0: in 30 s by default."""
+"""The leader is isolated in this turn at the latest, counted from 0. Fault plans and stored runs
+depend on this order."""
+_BY_DEFAULT_TURN: Final = 1
+"""The same in a schedule whose test names no shapes: within 20 s at the default interval."""
 _ISOLATE_ONE: Final = "isolate-one"
 _OF_THREE: Final = ("majorities-ring", "bridge")
 """Shapes that cut nothing among fewer nodes."""
@@ -122,6 +125,8 @@ class Partition(WaitingFault, RuleFault):
         } or words
         of_leader = {word for word in words if self._names_leader({"shapes": [word]})}
         self._groups = only(groups, words if self.knows_leaders else words - of_leader)
+        self._has_default_shapes = options.shapes is SHAPES
+        """False if the test names its shapes, even if it names all of them."""
         self.backends: dict[str, str] = {}
         """By node: what drops the packets, such as a version of iptables. Known after `set_up`."""
         self._drops: Mapping[str, frozenset[str]] = {}
@@ -129,11 +134,18 @@ class Partition(WaitingFault, RuleFault):
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the shape, and the event if there is one."""
-        return self._cut(turn, seed) | self._draw_event(turn, seed)
+        word = self._shape_of(turn, seed, _ISOLATED_BY_TURN)
+        return self._cut(word, turn, seed) | self._draw_event(turn, seed)
 
-    def _cut(self, turn: int, seed: str) -> dict[str, Any]:
+    def _scheduled_plan(self, turn: int, seed: str) -> dict[str, Any]:
+        plan = self.plan(turn, seed)
+        word = self._shape_of(turn, seed, _BY_DEFAULT_TURN)
+        if not self._has_default_shapes or word == self._shape_of(turn, seed, _ISOLATED_BY_TURN):
+            return plan
+        return self._cut(word, turn, seed) | self._draw_event(turn, seed)
+
+    def _cut(self, word: str, turn: int, seed: str) -> dict[str, Any]:
         """Return `{"shape":..., "grudge":...}`, or with a `fallback` for shapes around a leader."""
-        word = self._shape_of(turn, seed)
         rng, nodes = random.Random(f"{seed}/{turn}"), self.env.nodes
         if not _is_shape(word):
             return {"shape": word, **_sides.choose(word, nodes, rng)}
@@ -148,14 +160,14 @@ class Partition(WaitingFault, RuleFault):
             grudge = RANDOM_SHAPES[shape](among, rng)
         return {"shape": word, "grudge": grudges.to_json(grudge)}
 
-    def _shape_of(self, turn: int, seed: str) -> str:
+    def _shape_of(self, turn: int, seed: str, isolated_by_turn: int) -> str:
         """Deal a shape. A short run must also isolate the leader, so that turn is moved forward."""
         words = [deal(self._groups, each, seed) for each in range(len(self._groups))]
         if turn >= len(words):
             return deal(self._groups, turn, seed)
         first = next((n for n, word in enumerate(words) if split(word)[1] == _ISOLATE_LEADER), 0)
-        if first > _ISOLATED_BY_TURN:
-            words.insert(_ISOLATED_BY_TURN, words.pop(first))
+        if first > isolated_by_turn:
+            words.insert(isolated_by_turn, words.pop(first))
         return words[turn]
 
     def settle(self, plan: Mapping[str, Any]) -> Planned:

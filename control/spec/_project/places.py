@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from labrys.control.spec._project import compose_model, sources
+from labrys.control.spec._project.earlier_shapes import with_earlier_shapes
 from labrys.control.spec._project.tested import Tested, checkout_around, read_tested
 from labrys.control.stored_file import is_stored_run
 from labrys.control.systems import file_names
@@ -38,7 +39,8 @@ def in_project(fields: Mapping[str, Any], spec: Path) -> dict[str, Any]:
             found[field] = {name: _option(each, folder, tested) for name, each in options.items()}
     if spec.name in _RECORDED and isinstance(found.get("compose"), str) and is_stored_run(folder):
         found["compose"] = compose_model.exactly(found["compose"])
-    return found
+    is_of_run = spec.name in _RECORDED and is_stored_run(folder)
+    return with_earlier_shapes(found, spec) if is_of_run else found
 
 
 def in_sources(fields: Mapping[str, Any], run_dir: Path) -> dict[str, str]:

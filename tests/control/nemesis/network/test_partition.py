@@ -5,11 +5,17 @@ import re
 import pytest
 from tests.control.nemesis.nemesis_fakes import FIVE, FakeEnvironment, FakeSystem
 
+from labrys.checkers.checker import Evidence
+from labrys.checkers.fault import FaultEvent, FaultStage
+from labrys.checkers.history import History
+from labrys.checkers.run.exercise import Exercise
 from labrys.control.environments.base import Output
 from labrys.control.errors import ClusterError, MachineError, UsageError
+from labrys.control.nemesis.nemesis import build_packages
 from labrys.control.nemesis.network import grudge as grudges
 from labrys.control.nemesis.network.partition import GROUPS, SHAPES, Partition, PartitionOptions
 from labrys.control.nemesis.package import Planned
+from labrys.control.spec.spec import read_spec
 
 
 def partition(env: FakeEnvironment, system: FakeSystem | None = None, *shapes: str) -> Partition:
@@ -196,3 +202,49 @@ def test_only_the_wanted_shapes_are_played() -> None:
 def test_single_node_cannot_be_partitioned() -> None:
     with pytest.raises(UsageError, match="at least 2 nodes"):
         partition(FakeEnvironment(("n1",)))
+
+
+def test_a_schedule_isolates_the_leader_within_two_turns_unless_the_shapes_are_named() -> None:
+    default, named = (
+        build_packages({"partition": given}, FakeEnvironment(), FakeSystem())[0]
+        for given in ({"hold_s": 1}, {"shapes": [*SHAPES]})
+    )
+    for seed in map(str, range(30)):
+        listed = [default.plan(turn, seed) for turn in range(8)]
+        shapes = [default._scheduled_plan(turn, seed)["shape"] for turn in range(8)]
+        assert "isolate-leader" in shapes[:2]
+        assert sorted(shapes) == sorted(plan["shape"] for plan in listed)
+        assert [named._scheduled_plan(turn, seed) for turn in range(8)] == listed
+
+
+@pytest.mark.parametrize(("release", "are_named"), [("0.4.0", True), ("0.5.0", False)])
+def test_a_simulated_run_of_an_earlier_release_keeps_its_order(tmp_path, release, are_named):
+    (tmp_path / "faults.jsonl").touch()
+    spec = tmp_path / "test.yaml"
+    spec.write_text(f"# labrys {release}, format 1\nenv: sim\nfaults: [partition, kill]\n")
+    named = {"partition": {"shapes": [*SHAPES]}, "kill": {}}
+    assert read_spec(spec)["faults"] == (named if are_named else [*named])
+
+
+@pytest.mark.parametrize(
+    ("shape", "leaders", "is_missing"),
+    [
+        ("isolate-leader", {1: "n3"}, False),
+        ("halves", {1: "n1"}, False),
+        ("halves", {1: "n3"}, True),
+        ("halves", {}, False),
+        ("leader-deaf", {1: "n3"}, True),
+        ("majorities-ring", {1: "n3"}, True),
+        *(("bridge", {1: node}, True) for node in ("n1", "n2")),
+    ],
+)
+def test_a_run_says_if_no_partition_isolated_its_leader(shape, leaders, is_missing):
+    cut = partition(FakeEnvironment(), FakeSystem(), shape)
+    planned = cut.settle(cut.plan(0, "seed"))
+    faults = [
+        FaultEvent(1, FaultStage.PLANNED, 0, cut.kind, planned.targets, planned.plan),
+        FaultEvent(1, FaultStage.APPLIED, 0, cut.kind),
+    ]
+    evidence = Evidence(faults, (cut.kind,), _leaders=leaders)
+    result = Exercise("counter", (), ()).check(History([]), evidence)
+    assert result.data["not_exercised"] == (["isolating the leader"] if is_missing else [])
