@@ -53,3 +53,18 @@ def test_a_package_has_the_same_folder_for_simulated_clients(tmp_path, monkeypat
 def test_a_simulated_client_is_told_where_to_ask_for_a_package(tmp_path):
     done = run(tmp_path, opening="debian(['never-downloaded'], '')")
     assert "at the top of the system file" in " ".join(done.stdout.split()), done.stdout
+
+
+AT_HOME = """
+    def install(self, node, install=install):
+        self.run(node, f"rmdir {self.home(node)}")
+        assert self.run(node, "pwd").strip() == self.home(node)
+        install(self, node)
+    def health(self, node):
+        self.run(node, "test -f idle.py")
+"""
+
+
+def test_a_script_starts_in_the_home_of_its_node(tmp_path):
+    done = run(tmp_path, more=AT_HOME)
+    assert done.returncode == 0, done.stdout + done.stderr

@@ -87,6 +87,7 @@ class Child(Fault):
 class Inside(Fault):
     def apply(self, node):
         self.system.run(node, f"date > {{self.system.home(node)}}/mark 2> /dev/null")
+        self.system.run(node, "test -f mark")  # It starts in the home.
         self.system.run(node, "test ! -w /proc/sys/vm/drop_caches")
         Path(self.system.home(node), "mark").unlink()
 
