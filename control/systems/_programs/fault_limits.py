@@ -6,7 +6,7 @@ from functools import partial
 from typing import Any, Final
 
 from labrys.control.errors import ClusterError
-from labrys.control.systems._programs.own_code import names_used_by
+from labrys.control.systems._programs.system_uses import members_used_by
 from labrys.control.systems.own_fault import Fault
 
 READ_ONLY: Final = "read_only"
@@ -17,8 +17,8 @@ _is_in_fault = ContextVar("is_in_fault", default=False)
 
 
 def acts_on_machines(fault: type[Fault], system: type) -> bool:
-    """Whether the code of a fault seems to run commands or change files on the nodes."""
-    return not names_used_by(fault, system).isdisjoint(_OF_MACHINES)
+    """Whether the code of a fault uses the system's `run`, `upload` or `pid`."""
+    return not members_used_by(fault, system).isdisjoint(_OF_MACHINES)
 
 
 def needs_installed_program(method: str) -> str:

@@ -36,6 +36,13 @@ from labrys.system import Fault
 class Own(Fault):
     def apply(self, node): {body}
 """
+HELPERS = """
+def erase(db, node): db.run(node, "rm data")
+
+class Shell:
+    def __init__(self, owner): self.owner = owner
+    def wipe(self, node): self.owner.run(node, "rm data")
+"""
 MARKED = """
 from labrys.system import Workload, invariant, operation
 
@@ -163,11 +170,25 @@ def test_every_kind_that_survives_faults_leaves_out_is_named(tmp_path):
         ("pass", "self.system.run(node, 'rm data')", False),
         ("def empty(self, node): self.upload(node, {})", "self.system.empty(node)", False),
         ("pass", "import_only_here.erase(self.system, node)", False),
+        ("pass", "db, n = self.system, 1; db.pid(node)", False),
+        (
+            "pass",
+            "self.db.run(node, 'x')\n    @property\n    def db(self): return self.system",
+            False,
+        ),
+        ("pass", "partial(import_only_here.erase, self.system)(node)", False),
+        ("pass", "import_only_here.Shell(self.system).wipe(node)", False),
+        ("cache = Role(system=_Base); app = Role()", "self.system.cache.run(node, 'x')", False),
+        ("pass", "self.system.client(node, None).run(node, 'compact')", True),
+        ("pass", "asyncio.run(client.upload(client.status().pid))", True),
+        ("pass", "self.run(node)\n    def run(self, node): self.system.kill(node)", True),
+        ("pass", "import_only_here.erase(client, self.system.nodes[0])", True),
+        ("def empty(self, node): self.upload(node, {})", "client.empty(node)", True),
         ("survives_faults = ['kill', 'own']", "self.system.run(node, 'rm cache')", True),
     ],
 )
 def test_a_fault_that_runs_commands_must_be_named(members, body, is_injected, tmp_path):
-    (tmp_path / "import_only_here.py").write_text("def erase(db, node): db.run(node, 'rm data')")
+    (tmp_path / "import_only_here.py").write_text(HELPERS)
     members += FAULT.format(body=body) + "\nimport import_only_here"
     spec = resolve({"env": "sim", "system": system_with(tmp_path, members)})
     assert ("own" in wanted_kinds(spec)) is is_injected
