@@ -49,12 +49,20 @@ class Commits:
         self._folder = folder
         self._interruption = interruption
         self._in_commit = ExitStack()
-        first, last = (
-            self._git("log", "-1", "--format=%H", "--end-of-options", end, "--")
-            for end in (good, bad)
-        )
-        if first == last or self._git("merge-base", first, last) != first:
-            raise UsageError(f"--git {repository} {span}: {bad} does not descend from {good}")
+        is_shallow = self._git("rev-parse", "--is-shallow-repository") == "true"
+        try:
+            first, last = (
+                self._git("log", "-1", "--format=%H", "--end-of-options", end, "--")
+                for end in (good, bad)
+            )
+            if first == last or self._git("rev-list", "-1", f"{last}..{first}"):
+                raise UsageError(f"--git {repository} {span}: {bad} does not descend from {good}")
+        except UsageError as error:
+            if not is_shallow:
+                raise
+            raise UsageError(
+                f"{error}; this clone is shallow, so get its history with git fetch --unshallow"
+            ) from error
         later = self._git("rev-list", "--first-parent", "--reverse", f"{first}..{last}")
         length = len(self._git("rev-parse", "--short=10", first))
         self.names: Sequence[str] = [each[:length] for each in (first, *later.split())]

@@ -153,6 +153,16 @@ def test_wrong_ends_are_refused(bisect, repository, span, said):
     code, _, err = bisect("--git", str(repository), span)
     assert code == 2
     assert said in err
+    assert "--unshallow" not in err
+
+
+@pytest.mark.parametrize("has_good_end", [False, True])
+def test_a_shallow_clone_is_told_to_fetch_its_history(bisect, repository, tmp_path, has_good_end):
+    git(tmp_path, "clone", "--depth", "1", repository.as_uri(), "shallow")
+    if has_good_end:
+        git(tmp_path / "shallow", "fetch", "--depth", "1", "origin", "tag", "v0")
+    code, _, err = bisect("--git", str(tmp_path / "shallow"), "v0..v7")
+    assert (code, "git fetch --unshallow" in err) == (2, True), err
 
 
 @pytest.fixture
