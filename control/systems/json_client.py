@@ -11,8 +11,8 @@ from urllib.parse import quote, urlencode, urlsplit
 import msgspec
 
 from labrys.control.systems._clients.operation import operation
-from labrys.workloads._network.http_answer import Answer
-from labrys.workloads._network.http_connection import connected, connection_to, exchange
+from labrys.workloads._network.http_answer import Answer, TooLongError
+from labrys.workloads._network.http_connection import BYTES_MAX, connected, connection_to, exchange
 from labrys.workloads.client import IndefiniteError, UnavailableError
 from labrys.workloads.http_store import json_object
 
@@ -25,6 +25,9 @@ _DELETES_COOKIE: Final = re.compile(r";\s*(max-age=(0|-\d+)\s*(;|$)|expires=[^;]
 
 class JsonClient:
     """A base class for HTTP clients that use JSON. It never retries a request or uses a proxy."""
+
+    response_bytes_max: float = BYTES_MAX
+    """A response with a longer body raises IndefiniteError. The default is 128 MiB."""
 
     def __init__(self, url: str, timeout_s: float) -> None:
         """Talk to the node at `url`; a request fails after `timeout_s` without an answer."""
@@ -115,7 +118,15 @@ class JsonClient:
         )
         opened = self._connected()
         operation.count(1)
-        answer = exchange(self._connection, opened, head.encode() + content)
+        request, bytes_max = head.encode() + content, self.response_bytes_max
+        try:
+            answer = exchange(self._connection, opened, request, bytes_max=bytes_max)
+        except TooLongError as error:
+            raise IndefiniteError(
+                error.code,
+                f"the response is longer than {bytes_max} bytes; if that is expected, raise "
+                "response_bytes_max in the client's class",
+            ) from error
         for line in answer.cookies:
             cookie = line.decode("latin-1")
             name, _, value = cookie.partition(";")[0].strip().partition("=")

@@ -155,3 +155,15 @@ def test_tls_needs_a_trusted_certificate(tmp_path, monkeypatch):
     monkeypatch.setattr("labrys.control.systems.json_client.CONNECT_TIMEOUT_S", 30)
     with serving(RESPONSES["plain"], tls=tls) as url, closing(JsonClient(url, 30)) as client:
         assert client.call("GET", "/") == {"value": 12}
+
+
+def test_a_json_client_has_a_limit_that_it_can_change():
+    huge = b"HTTP/1.1 200 OK\r\nContent-Length: 1000000000\r\n\r\n"
+    for response, limit in ((huge, JsonClient.response_bytes_max), (RESPONSES["plain"], 11)):
+        limited = type("Limited", (JsonClient,), {"response_bytes_max": limit})
+        with (
+            serving(response) as url,
+            closing(limited(url, 30)) as client,
+            pytest.raises(IndefiniteError, match=f"longer than {limit} .* response_bytes_max"),
+        ):
+            client.call("GET", "/")

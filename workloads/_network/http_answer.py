@@ -23,6 +23,10 @@ class NotServedError(DefiniteError):
     """A refusal whose status says that the server did not look at the data."""
 
 
+class TooLongError(IndefiniteError):
+    """A response exceeds the limit of its client."""
+
+
 class Response(NamedTuple):
     """What `JsonClient.call` returns with `raw=True`."""
 
@@ -74,7 +78,7 @@ def read_answer(receive: Callable[[], bytes], bytes_max: float, *, is_head: bool
     """Return the next answer. `receive` returns more bytes, or none at the end of the connection.
 
     `is_head` says that the request's method was HEAD. Raises ValueError unless the answer is
-    complete and well formed, and IndefiniteError if its content is longer than `bytes_max`.
+    complete and well formed, and TooLongError if its content is longer than `bytes_max`.
     """
     try:
         return _Reader(receive, bytes_max).answer(is_head=is_head)
@@ -206,4 +210,4 @@ class _Reader:
         if size_bytes < 0:
             raise ValueError(f"the response has a negative size: {size_bytes} bytes")
         if size_bytes > self._bytes_max:
-            raise IndefiniteError(_BAD_ANSWER, f"longer than {self._bytes_max} bytes")
+            raise TooLongError(_BAD_ANSWER, f"longer than {self._bytes_max} bytes")

@@ -4,7 +4,6 @@
 would take most of a client's CPU time, so they are written and read here.
 """
 
-import math
 import socket
 import time
 from functools import partial
@@ -16,13 +15,15 @@ from labrys.workloads._network import sockets
 from labrys.workloads._network.http_answer import Answer, read_answer
 from labrys.workloads.client import IndefiniteError, UnavailableError
 
+BYTES_MAX: Final = 128 << 20
+"""The default limit for the body of a response, which keeps an endless one from filling memory."""
 _RECEIVE_BYTES: Final = 1 << 16
 
 
 class HttpLink:
     """The connection of a built-in client to the server at one URL."""
 
-    def __init__(self, url: str, connect_timeout_s: float, bytes_max: float = math.inf) -> None:
+    def __init__(self, url: str, connect_timeout_s: float, bytes_max: float = BYTES_MAX) -> None:
         """A response may have a body of at most `bytes_max`."""
         place = urlsplit(url)
         self._host, self._prefix = place.netloc, place.path
@@ -86,7 +87,7 @@ def exchange(
     opened: socket.socket,
     request: bytes,
     within_s: float | None = None,
-    bytes_max: float = math.inf,
+    bytes_max: float = BYTES_MAX,
 ) -> Answer:
     """Send a request and return its response. `within_s` limits the time for both together.
 
