@@ -6,7 +6,9 @@ import pytest
 from tests.checkers.written import judged
 
 from labrys.checkers.catalogue import checker_for
-from labrys.checkers.history import FINAL, HEAL, PHASE
+from labrys.checkers.checker import Evidence
+from labrys.checkers.history import FINAL, HEAL, PHASE, History
+from labrys.checkers.live._large.portions import portions
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.verdict import Verdict
 
@@ -18,6 +20,7 @@ def history(model: str, text: str, *, has_nodes: bool = True) -> list[Op]:
 
     `1+5` writes or adds 5 at n1, `1?5` with unknown outcome and `1!5` in vain. `2=5` reads 5 at n2,
     and `2=` nothing; a set has one element for each digit. Other words are marks of phases.
+    `1+4>5` is a cas from 4 to 5.
     """
     ops = []
     for number, word in enumerate(text.split()):
@@ -27,7 +30,10 @@ def history(model: str, text: str, *, has_nodes: bool = True) -> list[Op]:
         process = int(word[0]) + 10 * (number + 1) * (word[1] == "?")
         node = f"n{word[0]}" if has_nodes else None
         f = "read" if word[1] == "=" else "write" if model == "register" else "add"
-        value: Any = int(word[2:]) if word[2:] else None
+        values = [int(each) for each in word[2:].split(">") if each]
+        value: Any = values[0] if values else None
+        if len(values) == 2:
+            f, value = "cas", values
         if f == "read" and model == "set-full":
             value = [int(digit) for digit in word[2:]]
         outcome = {"?": OpType.INFO, "!": OpType.FAIL}.get(word[1], OpType.OK)
@@ -68,6 +74,16 @@ CASES = [
     ("register", "1?1 1+2 1=1 2=1", "valid"),  # it may have arrived last
     ("register", "1+1 1+2 1+1 1=1 2=1", "valid"),
     ("register", "1+1 1= 2=", "lost"),
+    ("register", "1+1 1+1>2 1=1 1!1>3 1=2 2=2", "valid"),
+    ("register", "1+1 1!7>2 1=1 2=1", "valid"),
+    ("register", "1+1 1+7>2 1=2 2=2", "unwritten"),
+    ("register", "1+1 1!7>2 1=2 2=2", "failed-write"),
+    ("register", "1+1 2+1>2 1=1 2=1", "lost"),
+    ("register", "1+1 1+1>2 1+1>3 1=3 2=3", "no-order"),
+    ("register", "1+1 1?1>2 1+1>3 1=3 2=3", "valid"),
+    ("register", "1+1 1+1>2 2+1>3 1=3 2=3", "valid"),
+    ("register", "1+1 1+1>2 1+1 1+1>3 1=3 2=3", "valid"),
+    ("register", f"1+1 1+1>2 {HEAL} 1+1>3 {FINAL} 1=3 2=3", "valid"),
     ("register", "1+1 2+2 1=1 2=2", "divergence"),
     ("register", "1+1 2?2 1=1 2=2", "unknown"),
     ("register", "1+1 2=7 1=1 2=1", "unwritten"),
@@ -84,7 +100,7 @@ def test_verdict(model: str, text: str, outcome: str, has_nodes: bool) -> None:
     assert found == outcome, result.summary
     if result.verdict is INVALID:
         is_final = checker_for(model, level="eventual").is_final(result.findings[0])
-        assert is_final == (outcome not in ("lost", "divergence"))
+        assert is_final == (outcome not in ("lost", "divergence", "no-order"))
 
 
 def test_a_process_that_stopped_reading_is_no_node() -> None:
@@ -104,3 +120,13 @@ def test_stale_reads_stay_invalid_at_the_usual_level(model: str) -> None:
 def test_a_node_that_was_not_read_is_mentioned() -> None:
     result = judged(history("register", f"1+1 {FINAL} 2=1"), "register", level="eventual")
     assert result.data["unjudged"] == {"unread_nodes": [1, 2]}
+
+
+@pytest.mark.parametrize(("place", "verdict"), [(2, INVALID), (4, Verdict.VALID)])
+def test_only_a_fault_between_two_swaps_excuses_them_at_any_size(place, verdict):
+    ops = history("register", "1+1 1+1>2 1+1>3 1=3")
+    ops.insert(place, Op(OpType.INFO, NEMESIS, "kill"))
+    whole, checker = History(ops), checker_for("register", level="eventual")
+    assert checker.check(whole, Evidence()).verdict is verdict
+    in_portions = portions(whole.ops, 2, events_max=100)
+    assert checker.check_portions(in_portions, Evidence()).verdict is verdict

@@ -97,8 +97,9 @@ class OwedValue(msgspec.Struct, frozen=True):
 
     def after(self, event: Op) -> "OwedValue":
         place = event.node or event.process
-        if event.f == "cas":  # Only a pytest test sends one.
-            event = replace(event, value=event.value[1])
+        expected = None
+        if event.f == "cas":
+            expected, event = event.value[0], replace(event, value=event.value[1])
         if event.f == "read":
             return self._seen(place, event.value) if event.type is OpType.OK else self
         if event.type is OpType.INVOKE:
@@ -106,8 +107,14 @@ class OwedValue(msgspec.Struct, frozen=True):
             return OwedValue((*self.alive, event.value), self.had, replacing)
         before = dict(self.replacing).get(event.process, ())
         replacing = tuple(one for one in self.replacing if one[0] != event.process)
+        if event.type is OpType.FAIL and event.f == "cas":  # These are too common to keep.
+            alive = [*self.alive]
+            if event.value in alive:
+                alive.remove(event.value)
+            return OwedValue(tuple(alive), self.had, replacing)
         if event.type is not OpType.OK:
             return replace(self, replacing=replacing)
+        before += ((place, expected),)
         gone = [None, *(value for node, value in before if node == place and value != event.value)]
         return OwedValue(
             tuple(value for value in self.alive if value not in gone),

@@ -3,8 +3,12 @@
 Which one is up to the store. With logical clocks, or clocks that differ, a write can win against a
 later one at another node. But it cannot win against a write that a node acknowledged when it had
 the first one already, and the initial value wins against none.
+
+A cas compares with the value at its node, which may be old. But that value must have been written,
+and a node cannot swap it twice, unless a fault has set the node back in between.
 """
 
+from bisect import bisect
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from typing import Any, ClassVar
 
@@ -15,6 +19,7 @@ from labrys.checkers.by_key import UNJUDGED, ByKey, Tally
 from labrys.checkers.counting._eventual import convergence
 from labrys.checkers.counting._eventual.final_reads import final_phase
 from labrys.checkers.history import FOREVER, History, Operation
+from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import began, ended
 from labrys.checkers.text import as_key, counted
 from labrys.checkers.verdict import CheckResult
@@ -38,8 +43,9 @@ class EventualRegister(ByKey):
 
     name = "convergence"
     has_start = True
-    functions: ClassVar[Mapping[str, str]] = {"read": "read", "write": "write"}
-    repairable = convergence.REPAIRABLE
+    functions: ClassVar[Mapping[str, str]] = {"read": "read", "write": "write", "cas": "cas"}
+    repairable = convergence.REPAIRABLE | {kinds.NO_ORDER}
+    """A live check does not see the faults that may explain a second swap."""
     _gaps: ClassVar[Mapping[str, str]] = {
         **convergence.GAPS,
         "repeated": "keys end with a value that was written more than once, which can hide a lost "
@@ -52,25 +58,61 @@ class EventualRegister(ByKey):
         self._start = as_key(initial)
         self._nil_says_nothing = nil_says_nothing
 
+    def assert_sound(self, operation: Operation) -> None:
+        asked = operation.invoke.value
+        if operation.f == "cas" and not (isinstance(asked, list | tuple) and len(asked) == 2):
+            raise wanted(operation, "[expected, new] as its value", asked)
+
     def missing(self, operations: Sequence[Operation]) -> str | None:
         return convergence.missing(self._telling(operations))
 
     def _judge_in(self, history: History) -> Callable[[Sequence[Operation], Tally], CheckResult]:
         since = final_phase(history)
-        return lambda operations, tally: convergence.with_end(
-            self._judge_key(operations, tally),
-            convergence.judge_end(self, self._telling(operations), since, tally.budget),
-        )
+        faults = [op.index for op in history.ops if not op.is_client]
+
+        def judge(operations: Sequence[Operation], tally: Tally) -> CheckResult:
+            self._look_for_double_swaps(operations, faults, tally)
+            return convergence.with_end(
+                self._judge_key(operations, tally),
+                convergence.judge_end(self, self._telling(operations), since, tally.budget),
+            )
+
+        return judge
+
+    def _look_for_double_swaps(
+        self, operations: Sequence[Operation], faults: Sequence[int], tally: Tally
+    ) -> None:
+        """Find values that a node swapped twice, with none of the events `faults` in between."""
+        writes, last = _writes(operations), dict[Hashable, Operation]()
+        for swap in (one for one in operations if one.f == "cas" and one.is_ok):
+            value = as_key(_found(swap))
+            first, last[_place(swap), value] = last.get((_place(swap), value)), swap
+            if first is None or self._sources(value, writes) != 1:
+                continue
+            end, old = max(first.ret or 0, swap.ret or 0), shown(_found(swap))
+            if bisect(faults, first.call) == bisect(faults, end):
+                said = [f"to {shown(_written(one))} {by(one)}" for one in (first, swap)]
+                tally.tell(
+                    kinds.NO_ORDER,
+                    f"Non-atomic cas: {old} was written once, but was swapped {said[0]} and "
+                    f"{said[1]}.",
+                    [first.call, swap.call],
+                    [ended(one, f"found {old} and replaced it") for one in (first, swap)],
+                    moment=end,
+                )
 
     def _judge_key(self, operations: Sequence[Operation], tally: Tally) -> CheckResult:
-        """Find reads of values that nobody had begun to write."""
+        """Find reads and swaps of values that nobody had begun to write."""
         writes, failed = _writes(operations), failed_writes(o for o in operations if o.f != "read")
         reads = [one for one in self._telling(operations) if one.f == "read" and one.is_ok]
-        for read in paced(reads, tally.budget):
-            value = as_key(read.value)
+        swaps = [one for one in operations if one.f == "cas" and one.is_ok]
+        for read in paced([*reads, *swaps], tally.budget):
+            value = as_key(_found(read))
             if value == self._start:
                 continue
             found, fact = answered(read, shown(read.value)), ended(read, "read this value")
+            if read.f == "cas":
+                found = f"a cas that expected {shown(_found(read))} was acknowledged {by(read)}"
             if value not in writes:
                 write = failed_before(failed, value, read)
                 message, kind = unwritten("written", found, write), unwritten_kind(write)
@@ -83,10 +125,16 @@ class EventualRegister(ByKey):
             tally.tell("unexpected", message, ops, [fact], moment=read.ret, precisely=kind)
         wrong = tally.counts["unexpected"]
         is_repeated = bool(reads) and self._sources(as_key(reads[-1].value), writes) > 1
+        summary = f"{counted(len(reads), 'read')} of written values"
+        if wrong:
+            what = "reads and swaps found" if swaps else "reads returned"
+            summary = (
+                f"{wrong} of {len(reads) + len(swaps)} {what} values that had not been written"
+            )
+        elif twice := tally.counts[kinds.NO_ORDER]:
+            summary = f"{counted(twice, 'swap')} of a value that was already swapped"
         return tally.result(
-            f"{wrong} of {len(reads)} reads returned values that had not been written"
-            if wrong
-            else f"{counted(len(reads), 'read')} of written values",
+            summary,
             data={"reads": len(reads), "wrong": wrong, UNJUDGED: {"repeated": [+is_repeated, 1]}},
         )
 
@@ -111,7 +159,7 @@ class EventualRegister(ByKey):
         had = "" if self.state(read) == self._start else f", which had {old} before"
         tally.tell(
             kinds.LOST,
-            f"Lost write: {shown(write.invoke.value)} was acknowledged {by(write)}{had}, but in "
+            f"Lost write: {shown(_written(write))} was acknowledged {by(write)}{had}, but in "
             f"the final reads {answered(read, old)}.",
             [write.call, read.call],
             [
@@ -125,7 +173,7 @@ class EventualRegister(ByKey):
     def may_be_late(
         self, operations: Sequence[Operation], reads: Sequence[Operation], budget: Budget
     ) -> bool:
-        unsure = {as_key(one.invoke.value) for one in operations if one.f != "read" and one.is_info}
+        unsure = {as_key(_written(one)) for one in operations if one.f != "read" and one.is_info}
         return len(set(map(self.state, reads)) - unsure) <= 1
 
     def _replaced_by(
@@ -140,13 +188,15 @@ class EventualRegister(ByKey):
         had: dict[int | str, int] = {}
         """Since when each node has had the value."""
         for one in operations:
-            if one.is_ok and as_key(one.invoke.value if one.f != "read" else one.value) == value:
+            if one.is_ok and as_key(_written(one) if one.f != "read" else one.value) == value:
                 had[_place(one)] = min(had.get(_place(one), FOREVER), one.ret or 0)
         newer = (
             one
             for one in reversed(operations)
             if one.f != "read" and one.is_ok
-            if value == self._start or had.get(_place(one), FOREVER) < one.call
+            if value == self._start
+            or had.get(_place(one), FOREVER) < one.call
+            or (one.f == "cas" and as_key(_found(one)) == value)
         )
         return next(newer, None)
 
@@ -165,8 +215,17 @@ def _writes(operations: Sequence[Operation]) -> dict[Any, list[Operation]]:
     writes: dict[Any, list[Operation]] = {}
     for one in operations:
         if one.f != "read" and not one.is_fail:
-            writes.setdefault(as_key(one.invoke.value), []).append(one)
+            writes.setdefault(as_key(_written(one)), []).append(one)
     return writes
+
+
+def _written(write: Operation) -> Any:
+    return write.invoke.value[1] if write.f == "cas" else write.invoke.value
+
+
+def _found(operation: Operation) -> Any:
+    """Return the value that a successful read or cas has found."""
+    return operation.invoke.value[0] if operation.f == "cas" else operation.value
 
 
 def _place(operation: Operation) -> int | str:

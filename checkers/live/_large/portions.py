@@ -52,11 +52,15 @@ def _divided(
     open_: dict[int | str, int] = {}
     for batch in in_batches(ops, _BUFFERED_EVENTS):
         buffers: list[list[Op]] = [[] for _ in range(count)]
+        remarks = 0
         for op in batch:
             if not isinstance(op.process, int):
-                if op.f == PHASE or op.value == ANNOUNCEMENT:
-                    for buffer in buffers:
-                        buffer.append(op)
+                # Of a fault, a checker needs only its place among the operations.
+                is_mark = op.f == PHASE or op.value == ANNOUNCEMENT
+                shared = op if is_mark else Op(op.type, op.process, op.f, op.index, time=op.time)
+                remarks += 1
+                for buffer in buffers:
+                    buffer.append(shared)
             elif op.type is OpType.INVOKE:
                 number = dealt.get(op.key)
                 if number is None and len(dealt) < _DEALT_KEYS:
@@ -70,7 +74,7 @@ def _divided(
         for number, buffer in enumerate(buffers):
             if buffer:
                 places[number].append(spool.put(buffer))
-                sizes[number] += len(buffer)
+                sizes[number] += len(buffer) - remarks
         if max(sizes) > events_max:
             raise Unfit("one key has most of the operations")
     return places

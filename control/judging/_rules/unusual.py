@@ -28,9 +28,13 @@ def hint_at_unusual_operations(results: Results, facts: Facts) -> Results:
     invokes = [operation.invoke for operation in facts.history.operations]
     with_text = {op.key for op in invokes if _writes_text(op)}
     with_unusual = with_text | {op.key for op in invokes if _is_unusual(op)}
+    swaps = {op.index for op in invokes if op.f == "cas" and spec.workload == READ_WRITE.name}
     hinted = {}
     for name, result in invalid.items():
         keys = {finding.key for finding in result.findings}
+        if keys and all(swaps.intersection(finding.ops) for finding in result.findings):
+            advice = "if the system's cas need not be atomic, add --option cas=false"
+            hinted[name] = _with_advice(result, advice)
         if not keys or not keys <= with_unusual:
             continue
         if keys <= with_text:

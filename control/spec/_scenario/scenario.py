@@ -85,6 +85,10 @@ class Scenario:
             given = {"unique_from": secrets.randbelow(10**9), **given}
         if self.tolerates_stale_reads:
             given = {**given, "level": Level.EVENTUAL}
+        is_read_write = spec.workload == READ_WRITE.name and given.get("level") == Level.EVENTUAL
+        if is_read_write and self.system.allows_stale_reads:
+            # A refused cas would count against the availability.
+            given = {"cas": "cas" in self.system.offers and not spec.availability, **given}
         return parse_options(self.workload, given, concurrency=spec.concurrency)
 
     @cached_property

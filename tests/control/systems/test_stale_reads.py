@@ -22,7 +22,8 @@ class Handler(BaseHTTPRequestHandler):
         its = writes.setdefault(key, [(0, None)])
         result = [value for at, value in its if at <= time.time() - LAG_S][-1]
         if f == "cas":
-            result = its[-1][1] == values[0]
+            compared = result if sys.argv[1] == "swaps-stale" else its[-1][1]
+            result = compared == values[0] or sys.argv[1] == "swaps-blindly"
         if (f == "put" or f == "cas" and result) and sys.argv[1] != "forgets":
             its.append((time.time(), values[-1]))
         self.send_response(200)
@@ -115,6 +116,28 @@ def test_what_a_test_asks_for_outranks_the_setting(fields, workload, is_tolerant
 def test_all_workloads_are_those_that_tolerate_stale_reads(tmp_path):
     fields = {"env": "sim", "system": system_in(tmp_path), "workload": "all"}
     assert [each.workload for each in specs_of_all(fields, lambda line: None)] == ["read-write"]
+
+
+@SIMULATED
+@pytest.mark.parametrize(
+    ("habit", "finding"), [("swaps-blindly", "never written"), ("swaps-stale", "Non-atomic cas")]
+)
+def test_stale_reads_excuse_no_broken_cas(habit, finding, tmp_path):
+    code, said = run(tmp_path, "--rate", "200", habit=habit)
+    assert (code, finding in said, "--option cas=false" in said) == (1, True, True), said
+
+
+def test_a_cas_is_sent_only_at_the_eventual_level_of_such_a_system(tmp_path):
+    def has_cas(system, **options):
+        fields = {"system": system, "workload": "read-write", "workload_options": options}
+        return Scenario.of(resolve({"env": "sim", **fields})).options.cas
+
+    system = system_in(tmp_path)
+    assert has_cas(system)
+    assert has_cas(system, level="eventual")
+    assert not has_cas(system, cas=False)
+    assert not has_cas(system, level="linearizable")
+    assert not has_cas("raftkv", level="eventual")
 
 
 @SIMULATED
