@@ -12,10 +12,11 @@ from labrys.control.environments._backends.table import SIM
 from labrys.control.errors import LabrysError
 from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.names import Failure
+from labrys.control.run._experiments.listed import in_environment
 from labrys.control.run._experiments.runner import runner_for
 from labrys.control.run._experiments.trials import Over
 from labrys.control.run.replay import as_recorded
-from labrys.control.spec.spec import Spec, fetch_for, resolve
+from labrys.control.spec.spec import Spec, fetch_for
 from labrys.control.store.run_directory import RunDirectory
 
 _SEEDS: Final = 2
@@ -44,7 +45,7 @@ def _simulated_tests(run: RunDirectory) -> Iterator[Spec]:
     """Yield the recorded steps and the original test, with a few seeds. Raises UsageError."""
     spec = run.spec()
     recorded = as_recorded(run, SIM.env)
-    drawn = resolve({**msgspec.to_builtins(spec), "env": SIM.env, "capture_packets": False})
+    drawn = in_environment(spec, SIM.env)
     for number in range(_SEEDS):
         for each in (recorded, drawn):
             yield msgspec.structs.replace(each, seed=(spec.seed or 0) + number)

@@ -58,9 +58,10 @@ def lines(spec: Spec, *, chooses_faults: bool) -> list[str]:
         return found
     wanted = dict.fromkeys([*wanted_kinds(spec), *users_kinds(spec)])
     kinds = [kind for kind in wanted if packages[kind].refusal(system, {}) is None]
+    own = [kind for kind in users_kinds(spec) if kind not in only_by_name(spec)]
     if all(
         packages[kind].nodes_min > spec.nodes
-        for kind in possible(ALL, spec.env, spec.system, system)[0]
+        for kind in possible([*ALL, *own], spec.env, spec.system, system)[0]
     ):
         raise UsageError(
             f"{name}: survives_faults has no fault that a hunt can inject here; add one, such as "
@@ -75,12 +76,15 @@ def lines(spec: Spec, *, chooses_faults: bool) -> list[str]:
 
 def _own_fault_lines(spec: Spec, system: type[ProcessSystem]) -> Iterator[str]:
     """Yield a line about the user's faults that a hunt injects only by name."""
-    if not (own := ",".join(only_by_name(spec))):
+    kinds, listed = only_by_name(spec), system.survives_faults or ()
+    if impossible := ", ".join(kind for kind in kinds if kind in listed):
+        yield f"left out {impossible}, because run, upload and pid do not work in these containers"
+    if not (own := ",".join(kind for kind in kinds if kind not in listed)):
         return
     if not can_confine(spec):
         yield (
             "left out your own faults, because only the simulator can keep them from changing "
-            f"this machine; to inject them, pass --faults {own}"
+            f"this machine; to inject them, list them in survives_faults, or pass --faults {own}"
         )
     elif system.survives_faults is None:
         yield (

@@ -259,13 +259,17 @@ def wanted_kinds(spec: Spec) -> list[str]:
 def only_by_name(spec: Spec) -> list[str]:
     """Return the user's faults that a hunt injects only if the user names them.
 
-    A fault that runs commands or replaces files may be meant to break even a correct system.
+    A fault that runs commands or replaces files may be meant to break even a correct system. On
+    real nodes any fault may change this machine. Listing it in `survives_faults` settles both,
+    unless it needs commands that the nodes' containers cannot run.
     """
-    if not can_confine(spec):
-        return users_kinds(spec)
-    system, faults = Scenario.of(spec).system, faults_in_file_of(spec.system)
-    unlisted = (kind for kind in users_kinds(spec) if kind not in (system.survives_faults or ()))
-    return [kind for kind in unlisted if kind in faults and acts_on_machines(faults[kind], system)]
+    scenario, faults, own = Scenario.of(spec), faults_in_file_of(spec.system), users_kinds(spec)
+    system, listed = scenario.system, scenario.system.survives_faults or ()
+    acting = [kind for kind in own if kind in faults and acts_on_machines(faults[kind], system)]
+    if can_confine(spec):
+        return [kind for kind in acting if kind not in listed]
+    impossible = () if scenario.backend.owns_processes else acting
+    return [kind for kind in own if kind not in listed or kind in impossible]
 
 
 def users_kinds(spec: Spec) -> list[str]:

@@ -11,6 +11,7 @@ from labrys.control.hunt._search.stated_promises import lines
 from labrys.control.hunt._strategies.subject import Subject, wanted_kinds
 from labrys.control.hunt._workers.shared_set_ups import with_shared_set_up
 from labrys.control.hunt.swarm import vary
+from labrys.control.run._experiments.listed import in_environment
 from labrys.control.spec.spec import resolve
 
 pytestmark = pytest.mark.usefixtures("assumed_kernel")
@@ -229,3 +230,30 @@ def test_the_defaults_of_a_users_workload_are_not_varied(tmp_path):
         drawn = vary(resolve(given), seed, given)
         assert drawn.workload_options.keys().isdisjoint({"ops_per_key", "threads_per_key"})
         assert drawn.concurrency % 5 == 0
+
+
+@pytest.mark.parametrize(
+    ("members", "is_injected"),
+    [
+        ("pass", False),
+        ("survives_faults = ['kill']", False),
+        ("survives_faults = ['kill', 'own']", True),
+        ("survives_faults = ['kill', 'own']; image = 'db'", False),
+    ],
+)
+def test_real_nodes_get_the_own_faults_that_the_system_lists(members, is_injected, tmp_path):
+    members += "; only_nodes = 1" + FAULT.format(body="self.system.run(node, 'true')")
+    given = {"env": "docker", "system": system_with(tmp_path, members)}
+    faults = vary(resolve(given), 1, given).faults
+    assert ("own" in faults) is is_injected
+    assert "read_only" not in faults.get("own", {})
+
+
+@pytest.mark.parametrize(
+    "faults", [{"faults": ["own"]}, {"fault_plan": [{"at_s": 1, "hold_s": 1, "kind": "own"}]}]
+)
+def test_a_listed_fault_is_read_only_while_its_test_is_in_the_simulator(faults, tmp_path):
+    system = system_with(tmp_path, "survives_faults = ['own']" + FAULT.format(body="pass"))
+    simulated = in_environment(resolve({"env": "docker", "system": system, **faults}), "sim")
+    assert simulated.fault_options == {"own": {"read_only": True}}
+    assert in_environment(simulated, "docker").fault_options == {"own": {}}
