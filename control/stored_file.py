@@ -20,6 +20,13 @@ def versions(made_by: str | None) -> str:
     return f" (made by labrys {made_by}, and this is labrys {RELEASE})"
 
 
+def _release_comment() -> str:
+    """Return the line by which a later release can tell what a generated file was meant to say."""
+    from labrys.node.storage.version import RELEASE
+
+    return f"# Written by labrys {RELEASE}.\n"
+
+
 def read_stored(path: Path) -> bytes:
     """Return the content of a file. Raises OSError, also for anything that is not a regular
     file."""

@@ -8,6 +8,7 @@ import click
 
 from labrys.control.commands.options import JSON
 from labrys.control.errors import MachineError, UsageError
+from labrys.control.stored_file import _release_comment
 
 NAME: Final = "labrys_record.py"
 _EXAMPLE: Final = "\n    from labrys_record import Recorder\n"
@@ -46,7 +47,7 @@ def put_recorder(folder: Path, *, as_json: bool) -> None:
             f"{path} already exists and is not the labrys recorder; choose another folder"
         )
     try:
-        path.write_text(source)
+        path.write_text(_release_comment() + source)
     except OSError as error:
         raise MachineError(f"cannot write {path}: {error.strerror}") from error
     if as_json:

@@ -22,6 +22,7 @@ from labrys.control.commands.cli import main
 from labrys.control.commands.new_ci import FILES
 from labrys.control.environments.docker import compose, from_image
 from labrys.control.suite.cells import read_suite
+from labrys.node.storage.version import RELEASE
 
 pytestmark = pytest.mark.integration
 
@@ -88,6 +89,8 @@ def test_the_suite_of_the_job_tests_what_was_named(
     assert {Path(spec.system).name for spec in specs} == {system}
     assert {spec.env for spec in specs} == envs
     assert all(len(file.read_text().splitlines()) <= 40 for file in project.glob("mydb.py"))
+    written = [*project.glob("*.py"), *project.glob("*-nightly.yaml"), project / ".gitlab-ci.yml"]
+    assert {file.read_text().count(f"# Written by labrys {RELEASE}.") for file in written} == {1}
 
 
 @pytest.mark.parametrize(("words", "real"), [((), "docker"), (("mydb",), "netns")])

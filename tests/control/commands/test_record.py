@@ -22,6 +22,7 @@ from labrys.checkers.verdict import Verdict
 from labrys.control.commands import recorder as record
 from labrys.control.commands.cli import cli
 from labrys.control.commands.recorder import Client, Operation, Recorder
+from labrys.control.stored_file import _release_comment
 
 EXAMPLES = Path(__file__).resolve().parents[3] / "docs" / "examples"
 
@@ -275,7 +276,7 @@ def test_the_command_puts_it_into_a_project_and_replaces_an_older_version(tmp_pa
         done = CliRunner().invoke(cli, ["record", str(tmp_path)])
         assert done.exit_code == 0, done.output
         assert str(place) in done.output
-        assert place.read_text() == Path(record.__file__).read_text()
+        assert place.read_text() == _release_comment() + Path(record.__file__).read_text()
 
 
 @pytest.mark.integration
