@@ -46,7 +46,7 @@ _OF_A_TEST: Final = {
     "latency latency-dist",
     "Checking": "availability progress-within consistency-models max-messages-per-op "
     "stable-median-ms stable-max-ms no-invariants regression to-the-end check-timeout check-memory",
-    "Simulation": "seed setup-seed native cores date",
+    "Simulation": "seed setup-seed native cores date variation-faults",
     "A/B tests": "control count",
     "Output": "name runs-dir json leave-cluster capture-packets log-stderr log-net-send "
     "log-net-recv",

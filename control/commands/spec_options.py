@@ -244,7 +244,14 @@ _OPTIONS: Final = (
         default=None,
         help="Run a fixed list of operations or moves as a regression test. Even a very short "
         "run can then pass, provided that all its operations were sent and all its faults "
-        "were injected. labrys shrink sets this flag.",
+        "were injected. The simulator also plays variations with other faults, which can take "
+        "minutes. labrys shrink sets this flag.",
+    ),
+    click.option(
+        "--variation-faults",
+        metavar="A,B,...",
+        help="With --regression: the kinds of faults that variations may add, or none.  [default: "
+        "the common faults that the system should survive]",
     ),
     click.option(
         "--setup-seed",
@@ -382,6 +389,7 @@ def spec_fields(
     services: str | None = None,
     ports: str | None = None,
     without: str | None = None,
+    variation_faults: str | None = None,
     **flags: Any,
 ) -> dict[str, Any]:
     """Return the fields of the spec that the file and the flags set; flags override the file."""
@@ -399,6 +407,9 @@ def spec_fields(
     for field, names in (("services", services), ("without", without)):
         if names is not None:
             fields[field] = [word.strip() for word in names.split(",")]
+    if variation_faults is not None:
+        kinds = [word.strip() for word in variation_faults.split(",")]
+        fields["variation_faults"] = [] if kinds == ["none"] else kinds
     if ports is not None:
         if not re.fullmatch(r"[0-9]{1,9}(, *[0-9]{1,9})*", ports):
             raise UsageError(f"--ports {ports}: write a number for each service, e.g. 7001,7002")

@@ -15,12 +15,14 @@ from labrys.control._secrets.masking import masked
 from labrys.control.errors import UsageError
 from labrys.control.judging._failures.conclusion import from_current_folder
 from labrys.control.report.labels import one_line
+from labrys.control.run._experiments.survivable import promised_kinds
 from labrys.control.shrinking.failure import Failure
 from labrys.control.shrinking.size import Size
 from labrys.control.spec._project.compose_model import as_named, each_of
 from labrys.control.spec._project.secret_options import without_secrets
 from labrys.control.spec.project import project_defaults
 from labrys.control.spec.spec import Spec, folder_name, lists_in_yaml, resolve
+from labrys.control.stored_file import _release_comment
 from labrys.control.systems.file_names import as_typed
 
 _KEPT_IN: Final = Path("regressions")
@@ -38,7 +40,8 @@ def keep_command(file: Path, failure: Failure) -> str:
 def in_yaml(spec: Spec, failure: Failure, size: Size, lines: list[str]) -> str:
     """Return the spec as a regression test for people: the story as comments, then the fields that
     are not defaults. Paths below this folder are relative, so that it works on other machines."""
-    stated = _fields_to_state(spec)
+    stated = _fields_to_state(spec) - {"variation_faults"}
+    varied = _variations_line(spec) if spec.regression else ""
     paths = {
         field: as_named([*map(as_typed, each_of(getattr(spec, field)))])
         for field in ("system", "workload", "compose")
@@ -53,7 +56,14 @@ def in_yaml(spec: Spec, failure: Failure, size: Size, lines: list[str]) -> str:
     }
     head = [f"{failure}", f"{size}", "", *lines]
     comments = "".join(f"# {one_line(line)}".rstrip() + "\n" for line in head)
-    return masked(comments) + yaml.safe_dump(fields, sort_keys=False) + lists_in_yaml(spec)
+    settings = yaml.safe_dump(fields, sort_keys=False) + varied
+    return masked(comments) + _release_comment() + settings + lists_in_yaml(spec)
+
+
+def _variations_line(spec: Spec) -> str:
+    """List the faults that variations add today, so that a later release adds no others."""
+    kinds = promised_kinds(spec) if spec.variation_faults is None else spec.variation_faults
+    return f"variation_faults: [{', '.join(kinds)}]\n"
 
 
 def _fields_to_state(spec: Spec) -> set[str]:

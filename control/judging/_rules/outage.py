@@ -17,6 +17,12 @@ from labrys.control.judging._rules.facts import Facts, Results
 
 ENDED_IN_OUTAGE: Final = "ended-in-outage"
 """The `f` of the remark with which a cluster marks the end of such a test in its history."""
+KEEPS_DATA: Final = "keeps-data"
+"""The value of that remark if the system has stated that it is not a cache."""
+_CACHE_HINT: Final = (
+    "the nodes lost data when labrys restarted them after the test; if the system may do so, "
+    "remove the line keeps_data_s = math.inf from its class"
+)
 LOST_AFTER_TEST: Final = "lost_after_test"
 """The field of the main checker's data that holds the first excused finding."""
 _HINT: Final = (
@@ -38,5 +44,7 @@ def excuse_loss_after_test(results: Results, facts: Facts) -> Results:
     of_test = run_checker(facts.main_checker, History(ops[:end]), facts.evidence)
     if of_test.verdict is Verdict.INVALID:
         return results
+    if ops[end].value == KEEPS_DATA:
+        return results | {facts.main: msgspec.structs.replace(found, hint=_CACHE_HINT)}
     data = {**of_test.data, LOST_AFTER_TEST: found.findings[0].message.partition("\n")[0]}
     return results | {facts.main: msgspec.structs.replace(of_test, hint=_HINT, data=data)}

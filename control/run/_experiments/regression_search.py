@@ -30,7 +30,11 @@ from labrys.control.run._experiments.listed import with_listed_steps
 from labrys.control.run._experiments.needed_faults import with_narrow_names
 from labrys.control.run._experiments.player import Player, with_set_up_of
 from labrys.control.run._experiments.strikes import strikes_of
-from labrys.control.run._experiments.survivable import doubtful_kinds
+from labrys.control.run._experiments.survivable import (
+    doubtful_kinds,
+    how_to_leave_out,
+    survivable_kinds,
+)
 from labrys.control.run._experiments.swaps import crashed_at_rest
 from labrys.control.run._experiments.variations import (
     NEAR,
@@ -85,6 +89,11 @@ def searched_around(
     if not is_otherwise_valid(results):
         why = text.reasons(Verdict.UNKNOWN, unknown_checks(results), ())
         tell(f"the exact steps prove nothing: {'; '.join(why)}")
+    if unusable := sorted({*(spec.variation_faults or ())} - {*survivable_kinds(spec)}):
+        tell(
+            f"variation_faults has {', '.join(unusable)}, which the system, the project's faults "
+            "or this machine rule out"
+        )
     with Player(runs_dir) as player:
         search = _Search(exact, spec, player, interruption, tell)
         decisive = search.decide()
@@ -144,10 +153,10 @@ class _Search:
                     continue
                 self._tell(f"the exact steps did not fail, but {which} does")
                 if added := [k for k in variation.fault_kinds if k not in self._spec.fault_kinds]:
-                    self._tell(
-                        f"it injects {', '.join(added)}, which the file does not; if the system is "
-                        "not meant to survive a fault, leave it out of survives_faults"
-                    )
+                    self._tell(f"it injects {', '.join(added)}, which the exact steps do not")
+                    hit = {each.kind for each in strikes_of(outcome.run)}
+                    if struck := [kind for kind in added if kind in hit]:
+                        self._tell(how_to_leave_out(self._spec, struck))
                 return outcome
             if self._interruption.count:
                 return _interrupted(self._exact)

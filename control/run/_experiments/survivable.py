@@ -1,6 +1,7 @@
 """The faults that a system should survive, which experiments may add to those of a test."""
 
 import math
+from collections.abc import Collection
 from contextlib import suppress
 from typing import Any, Final
 
@@ -21,20 +22,36 @@ _CRASHES: Final = tuple(kind for kind in _USUAL if effects_of_kind(kind).ends_pr
 
 def survivable_kinds(spec: Spec) -> list[str]:
     """Return the kinds that a simulated test can inject, the most common ones first."""
-    scenario, packages = Scenario.of(spec), packages_for(spec.system)
-    listed = _of_project()
-    named = scenario.system.survives_faults if listed is None else listed
-    usual = [kind for kind in _USUAL if listed is None or kind in listed]
-    wanted = [*usual, *(kind for kind in ALL if kind in (named or ()) and kind not in usual)]
-    backend = scenario.backend
+    backend = Scenario.of(spec).backend
     has_signals = not backend.runs_programs or requirements.obstacle() is None
     return [
         kind
-        for kind in possible(wanted, SIM.env, spec.system, scenario.deployed_system)[0]
-        if packages[kind].nodes_min <= spec.nodes
-        and kind not in backend.refused_faults
-        and (has_signals or kind != "restart")
+        for kind in promised_kinds(spec)
+        if kind not in backend.refused_faults and (has_signals or kind != "restart")
     ]
+
+
+def promised_kinds(spec: Spec) -> list[str]:
+    """Return the kinds that the system, its project and the test all allow, on any machine."""
+    scenario, packages = Scenario.of(spec), packages_for(spec.system)
+    listed = _of_project()
+    named = scenario.system.survives_faults if listed is None else listed
+    by_default = [*_USUAL, *(kind for kind in ALL if kind in (named or ()))]
+    stated = by_default if spec.variation_faults is None else spec.variation_faults
+    wanted = [kind for kind in dict.fromkeys(stated) if listed is None or kind in listed]
+    kinds = possible(wanted, SIM.env, spec.system, scenario.deployed_system)[0]
+    return [kind for kind in kinds if packages[kind].nodes_min <= spec.nodes]
+
+
+def how_to_leave_out(spec: Spec, struck: Collection[str]) -> str:
+    """Return the line that settles whether a test has to survive these added kinds."""
+    condition, unwanted = f"need not survive {' or '.join(struck)}", struck
+    if {*struck} & {*_CRASHES} - {"power"} and _may_be_cache(spec):
+        condition, unwanted = "may lose its data in a restart", _CRASHES
+        if Scenario.of(spec).system.keeps_data_s == math.inf:
+            condition += ", although it sets keeps_data_s = math.inf"
+    kept = ", ".join(kind for kind in promised_kinds(spec) if kind not in unwanted)
+    return f"if the system {condition}, put this line in the test: variation_faults: [{kept}]"
 
 
 def doubtful_kinds(spec: Spec) -> set[str]:
@@ -44,14 +61,9 @@ def doubtful_kinds(spec: Spec) -> set[str]:
     to lose its last writes in a power failure. A list of faults settles both questions. A system
     that keeps its data for ever is not a cache, and neither is one whose test already stops it.
     """
-    system = Scenario.of(spec).system
-    if _of_project() is not None or system.survives_faults is not None:
+    if _has_list(spec):
         return set()
-    own = faults_in_file_of(spec.system)
-    stops_program = any(
-        effects_of_kind(kind, is_own=kind in own).ends_process for kind in spec.fault_kinds
-    )
-    may_be_cache = not stops_program and system.keeps_data_s != math.inf
+    may_be_cache = _may_be_cache(spec) and Scenario.of(spec).system.keeps_data_s != math.inf
     return ({*_CRASHES} if may_be_cache else {"power"}) - {*spec.fault_kinds}
 
 
@@ -63,6 +75,19 @@ def fair_options(spec: Spec, kind: str) -> dict[str, Any]:
     if kind == "power" and Scenario.of(spec).backend.runs_programs:
         options["expire_s"] = volume.WRITEBACK_S
     return options
+
+
+def _has_list(spec: Spec) -> bool:
+    """Whether the user has listed the faults to survive. labrys writes `variation_faults`."""
+    return _of_project() is not None or Scenario.of(spec).system.survives_faults is not None
+
+
+def _may_be_cache(spec: Spec) -> bool:
+    """Whether neither a list nor the test's own faults say that data outlasts a restart."""
+    own = faults_in_file_of(spec.system)
+    return not _has_list(spec) and not any(
+        effects_of_kind(kind, is_own=kind in own).ends_process for kind in spec.fault_kinds
+    )
 
 
 def _of_project() -> list[str] | None:

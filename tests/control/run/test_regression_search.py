@@ -10,13 +10,21 @@ from tests.promises.promise_runs import run_service
 from tests.promises.test_bugs import call
 
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict, combine
+from labrys.control.errors import UsageError
 from labrys.control.interruption import Interruption
-from labrys.control.run._experiments import player, regression_search
-from labrys.control.run._experiments.variations import WIDE, sort_of, variations_of
+from labrys.control.run._experiments import player, regression_search, survivable
+from labrys.control.run._experiments.variations import (
+    WIDE,
+    sort_of,
+    variations_of,
+    with_other_faults,
+)
 from labrys.control.run.lifecycle import Outcome
+from labrys.control.shrinking._test_file import in_yaml
 from labrys.control.spec._scenario import timing
-from labrys.control.spec.spec import resolve
+from labrys.control.spec.spec import read_spec, rerun_command, resolve
 from labrys.control.store.run_directory import RunDirectory
+from labrys.node.storage.version import RELEASE
 
 READ = {"at_s": 0.1, "worker": 0, "f": "read", "key": "k0"}
 CLUSTER = {"env": "sim", "nodes": 3, "seed": 4, "regression": True, "time_limit": 1}
@@ -223,3 +231,25 @@ def test_a_slow_program_still_gets_all_listed_operations(tmp_path):
                time_limit=0.001)  # fmt: skip
     results = json.loads((run.path / "results.json").read_text())
     assert (results["seed"], results["checkers"]["stats"]["data"]["main"]["ok"]) == (1, 6)
+
+
+def test_a_written_test_states_its_release_and_the_faults_of_its_variations(tmp_path, monkeypatch):
+    spec = resolve({**CLUSTER, "operations": [READ]})
+    today = survivable.survivable_kinds(spec)
+    (file := tmp_path / "test.yaml").write_text(in_yaml(spec, "failure", "size", []))
+    assert f"# Written by labrys {RELEASE}." in file.read_text()
+    monkeypatch.setattr(survivable, "_USUAL", (*survivable._USUAL, "clock"))  # a later release
+    assert survivable.survivable_kinds(spec) == [*today, "clock"]
+    assert survivable.survivable_kinds(resolve(read_spec(file))) == today
+
+
+@pytest.mark.parametrize("listed", [[], ["pause"], ["clock", "kill"]])
+def test_variations_add_only_the_listed_faults(listed):
+    spec = resolve({**CLUSTER, "operations": [READ], "variation_faults": listed})
+    assert [kind for each in with_other_faults(spec, [], ()) for kind in each.fault_kinds] == listed
+    assert f"--variation-faults {','.join(listed) or 'none'}" in rerun_command(spec)
+
+
+def test_a_misspelled_fault_of_the_variations_is_refused():
+    with pytest.raises(UsageError, match="did you mean 'kill'"):
+        resolve({**CLUSTER, "operations": [READ], "variation_faults": ["kil"]})
