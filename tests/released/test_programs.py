@@ -66,3 +66,16 @@ def test_a_loss_after_a_test_of_an_outage_is_still_reported(tmp_path):
     assert code == 0, output
     assert "end the test with cluster.heal(). Lost write: 1 for x" in output
     assert whole_programs.run("labrys check latest", tmp_path)[0] == 0
+
+
+@pytest.mark.integration(needs="simulator")
+def test_a_cache_with_the_lifetime_of_a_scaffold_gets_the_line_that_settles_it(tmp_path):
+    whole_programs.copy_programs("d7d00be3", tmp_path)
+    line, test = "variation_faults: [answers, pause]", tmp_path / "kept.yaml"
+    assert line in whole_programs.run("labrys test kept.yaml", tmp_path)[1]
+    test.write_text(f"{line}\n{test.read_text()}")
+    code, output = whole_programs.run("labrys test kept.yaml", tmp_path)
+    assert code == 0, output
+    assert (
+        "remove the line keeps_data_s" in whole_programs.run("pytest shelf_tests.py", tmp_path)[1]
+    )

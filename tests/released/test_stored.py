@@ -8,8 +8,9 @@ third has a power failure, a system with roles on the native kernel and a Maelst
 files that only such runs have, and runs that later checks would reject. The fourth has recorded
 calls, moves, marked methods, and verdicts that later releases would not give. The fifth has
 interrupted creations, skipped hours, a masked option, and a suite with a known bug. The sixth has a
-log file, a read-only fault, a grown object and the seed of a set-up. Reports were left out for
-their size, and paths begin with `/srv`.
+log file, a read-only fault, a grown object and the seed of a set-up. The seventh has a preload,
+resources, a finding with its transcript and regression test, and two nights of a suite with limits
+and figures. Reports were left out for their size, and paths begin with `/srv`.
 """
 
 import json
@@ -39,7 +40,7 @@ from labrys.control.viewer.app import make_app
 
 STORED = Path(__file__).with_name("stored")
 FIRST, SECOND, THIRD, FOURTH, FIFTH = "2209df6", "ff7de3a", "f6de06e1", "fd9ee7b2", "78785fe6"
-SIXTH = "4f200914"
+SIXTH, SEVENTH = "4f200914", "d7d00be3"
 RUNS = [
     (path.parents[2].name, str(path.relative_to(path.parents[2])))
     for path in sorted(STORED.glob("*/results/*/2*"))
@@ -51,6 +52,7 @@ STATE_HASHES = {
     FOURTH: "a13a7cb6bc19cd1e",
     FIFTH: "a6189967c57c3c0c",
     SIXTH: "34431211d2f60d2b",
+    SEVENTH: "18d7c8bef2d0d028",
 }
 NEIGHBOURS = ("db", "app_base")
 EXIT_CODES = {"valid": 0, "invalid": 1, "unknown": 3}
@@ -179,7 +181,7 @@ def test_a_shrunk_spec_still_fails(labrys):
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("release", [SECOND, THIRD, FOURTH, FIFTH, SIXTH])
+@pytest.mark.parametrize("release", [SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH])
 def test_a_cluster_stores_the_fields_that_it_did(stored):
     with cluster(nodes=3, env="sim", seed=1, runs_dir="new") as nodes:
         nodes.client("n1").put("x", 1)
@@ -296,6 +298,27 @@ def test_a_masked_option_is_restored_from_its_variable(labrys, monkeypatch, tmp_
     monkeypatch.setenv("LABRYS_PASSWORD_84D9", "a-dummy-password")
     code, said = labrys("test", "results/masked/latest/shrunk.yaml")
     assert code == 1, said
+
+
+@pytest.mark.integration
+@only(SEVENTH)
+def test_a_suite_with_limits_stores_the_fields_that_it_did_and_continues_its_trend(labrys):
+    latest = Path("results/suites/limited/latest")
+    before = json.loads((latest / "summary.json").read_text())
+    code, said = labrys("suite", "limited.yaml", "--runs-dir", "results", "--jobs", "1")
+    after = json.loads((latest / "summary.json").read_text())
+    assert (code, [each["key"] for each in after["broken_limits"]]) == (1, ["min_rate"]), said
+    assert before["commit"][:7] in (latest / "index.html").read_text()
+    assert after["tests"]["within"]["settings"] == before["tests"]["within"]["settings"]
+    del before["commit"], before["dirty"]  # The copy is not in a repository.
+    assert lost(shape(before), shape(after)) == []
+
+
+@pytest.mark.integration(needs="simulator")
+@only(SEVENTH)
+def test_the_regression_test_of_a_hunt_still_fails(labrys):
+    code, said = labrys("test", "results/hunted/latest/regression.yaml")
+    assert (code, "Lost write" in said) == (1, True), said
 
 
 def test_the_viewer_shows_runs_and_suites(stored):

@@ -1,7 +1,7 @@
 """The store that the programs of every release test. Usage: service.py NODE HABIT.
 
-Only n1 serves. The habits `drops-writes`, `drops-transfers`, `crashes-once`, `broken-peer` and
-`fails-cas` are bugs, and so is `forgets` unless the store is meant as a cache.
+Only n1 serves. The habits `drops-writes`, `drops-transfers`, `crashes-once`, `broken-peer`,
+`fails-cas` and `swaps-blindly` are bugs, and so is `forgets` unless the store is meant as a cache.
 """
 
 import json
@@ -67,7 +67,7 @@ def respond(f, key=None, value=None, expect=None):
         return 200, transact(value)
     if f == "cas" and HABIT == "fails-cas":
         return 500, None
-    if f == "cas" and values.get(key) != expect:
+    if f == "cas" and values.get(key) != expect and HABIT != "swaps-blindly":
         return 409, None
     if HABIT == "cuts-strings" and isinstance(value, str):
         value = value[:100]

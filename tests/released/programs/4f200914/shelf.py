@@ -1,0 +1,1 @@
+../d7d00be3/shelf.py

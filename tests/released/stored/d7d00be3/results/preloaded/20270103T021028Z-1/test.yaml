@@ -1,0 +1,22 @@
+# labrys 0.4.0, format 1
+name: preloaded
+env: netns
+nodes: 1
+hosts: []
+system: /srv/shelf.py
+system_options: {}
+bug: null
+workload: read-write
+workload_options: {}
+faults: []
+fault_interval: 5.0
+fault_quiet: null
+faults_at_once: null
+preload: 10
+time_limit: 3.0
+rate: 10.0
+concurrency: 2
+op_timeout: 2.0
+seed: 1
+check_timeout: 300.0
+check_memory: 4096
