@@ -303,20 +303,15 @@ def _write(files: Mapping[Path, str | bytes]) -> tuple[Path, ...]:
     try:
         for path, text in files.items():
             path.parent.mkdir(parents=True, exist_ok=True)
-            path.write_bytes(
-                text if isinstance(text, bytes) else _with_release(path, text).encode()
-            )
+            path.write_bytes(text if isinstance(text, bytes) else _with_release(text).encode())
     except OSError as error:
         raise MachineError(f"cannot write to {path.parent}: {error.strerror}") from error
     return tuple(files)
 
 
-def _with_release(path: Path, text: str) -> str:
-    """In a program, the release replaces a blank line, to keep the manual's line numbers."""
-    docstring, end, code = text.partition('"""\n\n')
-    if end and text.startswith('"""'):
-        return f'{docstring}"""\n{_release_comment()}{code}'
-    return _release_comment() + (text.replace("\n\n", "\n", 1) if path.suffix == ".py" else text)
+def _with_release(text: str) -> str:
+    """A system file loses a blank line in return, so that it keeps the manual's line numbers."""
+    return _release_comment() + text.replace("\n\nfrom labrys", "\nfrom labrys", 1)
 
 
 def _class_name(name: str) -> str:
