@@ -16,7 +16,7 @@ _OF_MACHINES: Final = ("run", "pid", "upload")
 _is_in_fault = ContextVar("is_in_fault", default=False)
 
 
-def acts_on_machines(fault: type[Fault], system: type) -> bool:
+def acts_on_machines(fault: type, system: type) -> bool:
     """Whether the code of a fault uses the system's `run`, `upload` or `pid`."""
     return not members_used_by(fault, system).isdisjoint(_OF_MACHINES)
 
