@@ -20,6 +20,10 @@ from labrys.control.systems.registry import workloads_for
 _OWN, _RARE = "<own>", "<rare>"
 """These stand for the system's own kinds of faults, and for built-in kinds outside `_USUAL`."""
 _USUAL: Final = ("kill", "power", "restart", "disk", "pause", "answers", "fragment", AGE)
+_KILL: Final = {"kill": 1}
+_CRASHES: Final = {"kill": 1, "power": 1}
+_CUTS: Final = {"reset": 1, "answers": 1}
+"""These let the requests fail that a program sends to other nodes while it starts."""
 _RARE_AT_ONCE: Final = 4
 _SURE: Final = ("kill", "pause", "restart")
 """These kinds always have an effect. The others need traffic between nodes, or writes to a disk."""
@@ -45,8 +49,8 @@ class Purpose(NamedTuple):
     age_steps: int = 0
     cuts: bool = False
     """Whether every second `answers` cuts the responses, where that is possible."""
-    has_kill: bool = False
-    """Whether a kill is added, which can then interrupt or follow the other faults."""
+    added: Mapping[str, int] = {}
+    """A few episodes of other kinds. Only the kinds of one seed can interrupt each other."""
     needs_faults: bool = True
     rate: float = 20
     """It decides how many operations race."""
@@ -102,8 +106,9 @@ class Purpose(NamedTuple):
                 first = (seed.lap + seed.turn) * _RARE_AT_ONCE
                 kinds = [kinds[(first + n) % len(kinds)] for n in range(_RARE_AT_ONCE)]
             found |= {k: 1 if k == AGE else math.ceil(count * size / len({*kinds})) for k in kinds}
-        if self.has_kill and "kill" in allowed:
-            found["kill"] = 1
+        for word, added in self.added.items():
+            if word not in _CUTS or Has.SEVERAL_NODES in subject.has:
+                found |= dict.fromkeys(_kinds(subject, word), added)
         return found or dict.fromkeys(allowed[:1], _ROUNDS_MIN)
 
     def _sizes(self, seed: Draw, rounds: int) -> Fields:
@@ -158,25 +163,27 @@ def _kinds(subject: Subject, word: str) -> list[str]:
 
 
 RESETS: Final = Purpose({"reset": 3, "answers": 3, "pause": 1, "partition": 0.3}, cuts=True)
-KILLS: Final = Purpose({"kill": 2})
+KILLS: Final = Purpose({"kill": 2}, added=_CUTS)
 RACES: Final = Purpose(
     {"pause": 2, "delay": 0.5}, needs_faults=False, rate=300, delays_threads=True
 )
-COMMANDS: Final = Purpose({_OWN: 6}, has_kill=True)
+COMMANDS: Final = Purpose({_OWN: 6}, added=_KILL)
 BUSY_STOPS: Final = Purpose({"restart": 1.5}, Subject.workers)
-STOPS: Final = Purpose({"restart": 1.5}, has_kill=True)
+STOPS: Final = Purpose({"restart": 1.5}, added=_CRASHES | _CUTS)
 PAUSES: Final = Purpose({"pause": 3, "answers": 2, "partition": 1}, rate=40)
-POWER: Final = Purpose({"power": 2}, lambda subject: subject.roles_with_data, has_kill=True)
+POWER: Final = Purpose(
+    {"power": 2}, lambda subject: subject.roles_with_data, added=_KILL | {_OWN: 4}
+)
 RACING_CRASHES: Final = Purpose({"kill": 1, "power": 1.5}, rate=40, delays_threads=True)
 ABANDONED: Final = Purpose({"pause": 12}, rate=100, delays_threads=True, outlasts_clients=True)
 OVERLOAD: Final = Purpose({"pause": 1.5, "kill": 1.5}, Subject.dependencies, overloads=True)
-DISK_ERRORS: Final = POWER._replace(episodes={"disk": 2}, has_large_values=True)
+DISK_ERRORS: Final = POWER._replace(episodes={"disk": 2}, added=_KILL, has_large_values=True)
 PIECES: Final = Purpose(
     {"fragment": 1, "answers": 2}, Subject.dependencies, cuts=True, has_large_values=True
 )
 SILENCE: Final = Purpose({"silence": 1, "clock": 1})
 FIRST_START: Final = Purpose({"kill": 0.3, "power": 0.5}, is_fresh=True)
-HOURS: Final = Purpose({AGE: 1}, age_steps=1500, has_kill=True)
+HOURS: Final = Purpose({AGE: 1}, age_steps=1500, added=_CRASHES)
 DAY: Final = HOURS._replace(age_steps=8000)
 PAGE: Final = Purpose({"kill": 0.5}, grow_to=130)
 BATCH: Final = PAGE._replace(grow_to=2100)

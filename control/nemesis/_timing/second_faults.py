@@ -34,6 +34,8 @@ _CUTS: Final = {"reset": 3, "answers": 1}
 """The same for the faults that let the calls of a recovery fail."""
 _CUTS_MAX: Final = 3
 """They cost little, so each recovery gets up to this many of them."""
+_RESTARTS_MAX: Final = 3
+"""How often a run repeats a start, because a cut has only learned the places of its calls."""
 _CRASHES_MAX: Final = 3
 _CRASH_AGAIN: Final = 0.2
 """How often a recovery is crashed, unless it is the first chance for its role, or the last crash
@@ -82,6 +84,9 @@ class SecondFaults:
         self._repeats = 0
         self._last_crash: Mapping[str, Any] | None = None
         """The crash of this episode, if it has fallen at a file operation."""
+        self._missed_cut: tuple[Sequence[str], float] | None = None
+        """The nodes and the length of this episode's recovery, if a cut let all its calls pass."""
+        self._restarts = 0
 
     def note_length(self, package: FaultPackage, plan: Plan, length_ns: int) -> None:
         """Learn how long a stop or a command takes, so that the next one can be interrupted."""
@@ -143,17 +148,35 @@ class SecondFaults:
                 self._idle.add(role)
             elif number == 0 and is_repeatable and done.get("at") == events.FILE:
                 self._repaired[role] = crash
-        for _ in range(_CUTS_MAX):
+        yield from self._cut_calls(nodes, length_s)
+
+    def _cut_calls(self, nodes: Sequence[str], length_s: float) -> Steps:
+        """Let calls of these starting nodes fail."""
+        for number in range(_CUTS_MAX):
             done = yield from self._strike(events.RECOVERY, _CUTS, nodes, 0, length_s)
             if not done.get("has_event"):
+                is_missed = number == 0 and done.get("has_places")
+                self._missed_cut = (nodes, length_s) if is_missed else None
                 break
 
+    def _cut_again(self, nodes: Sequence[str], length_s: float) -> Steps:
+        for kill in self._able({"kill": 1}, nodes):
+            if plan := self._aiming.next_plan(kill, nodes):
+                yield from self._load.new_objects(1)
+                yield from self._pace.strike(kill, events.without_event(plan))
+                yield from self._pace.undo([kill])
+                yield from self._cut_calls(nodes, length_s)
+
     def further_crashes(self) -> Iterator[Steps]:
-        """Yield the episodes that follow a crash at a file operation.
+        """Yield the episodes that follow a crash at a file operation, or a cut that missed.
 
         If the system is quick to recover, one more crash tries another place. A repair that only
         some crashes need is rare, so its crash is repeated to interrupt it at its other places.
         """
+        while self._missed_cut and self._restarts < _RESTARTS_MAX:
+            missed, self._missed_cut = self._missed_cut, None
+            self._restarts += 1
+            yield self._cut_again(*missed)
         crash, self._last_crash = self._last_crash, None
         if crash is not None and self._recovery_s < _QUICK_S:
             yield self._crash_again(crash["nodes"], None)

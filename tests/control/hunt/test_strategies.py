@@ -69,7 +69,8 @@ def test_a_lap_has_every_kind_of_fault_in_seeds_with_few_kinds(fields):
 def test_an_application_begins_with_resets_kills_and_races(roles):
     resets, kills, races = [spec for _, spec in strategies(3, system=MAIL, roles=roles)]
     assert {*resets.fault_kinds} == {"reset", "answers", "pause", "partition"}
-    assert kills.faults == {"kill": {"weight": 2 * len(kills.roles)}}
+    cuts = {"reset": {"optional": True}, "answers": {"optional": True}}
+    assert kills.faults == {"kill": {"weight": 2 * len(kills.roles)}, **cuts}
     assert [bool(spec.stall_every) for spec in (resets, kills, races)] == [False, False, True]
 
 

@@ -2,12 +2,14 @@
 
 `relay_service.py HABIT BACK` is the front end. After a timeout, `reconnects` opens a new
 connection, and `waits` keeps the old one. `limits` leaves the timeout to TCP_USER_TIMEOUT, and
-`closes` keeps no connection.
+`closes` keeps no connection. `greets` asks the back end at its start until it answers, and
+`greets-once` gives up after a reset, and then sends the wrong status.
 """
 
 import socket
 import socketserver
 import sys
+import time
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
@@ -21,10 +23,11 @@ class Echo(socketserver.StreamRequestHandler):
 
 class Front(BaseHTTPRequestHandler):
     link = None
+    success = 200
 
     def do_POST(self):
         self.rfile.read(int(self.headers["Content-Length"] or 0))
-        status = 200
+        status = Front.success
         try:
             self.relay()
         except OSError as error:
@@ -50,6 +53,22 @@ class Front(BaseHTTPRequestHandler):
             Front.link = Front.link.close()
 
 
+def greet():
+    while True:
+        try:
+            with socket.create_connection((sys.argv[2], 8000), 0.1) as link:
+                link.sendall(b"hello\n")
+                return link.recv(4096)
+        except OSError as error:
+            if sys.argv[1] == "greets-once" and isinstance(error, ConnectionResetError):
+                Front.success = 204
+                return None
+            time.sleep(0.1)
+
+
 if sys.argv[1:]:
+    if sys.argv[1].startswith("greets"):
+        greet()
     HTTPServer(("", 8000), Front).serve_forever(poll_interval=3600)
+socketserver.ThreadingTCPServer.allow_reuse_address = True
 socketserver.ThreadingTCPServer(("", 8000), Echo).serve_forever(poll_interval=3600)

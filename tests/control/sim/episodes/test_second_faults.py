@@ -7,6 +7,7 @@ import pytest
 from tests.control.nemesis.test_application import played
 
 from labrys.control.hunt._search.covered import Covered
+from labrys.control.hunt.swarm import vary
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run._experiments.listed import with_listed_steps
 from labrys.control.spec.spec import resolve
@@ -99,3 +100,26 @@ def test_a_crash_can_meet_the_first_file_operations_of_a_start(tmp_path, native)
     places = [event.at.get("place") for event in read_ledger(outcome.run.ledger) if event.at]
     assert places == ["before write log, after truncate log"]
     assert outcome.results["verdict"] == "invalid"
+
+
+@pytest.mark.parametrize(("habit", "verdict"), [("greets-once", "invalid"), ("greets", "valid")])
+def test_the_second_seed_of_a_hunt_lets_a_request_of_a_start_fail(tmp_path, habit, verdict):
+    system = str(Path(__file__).with_name("relay.py"))
+    given = {"env": "sim", "system": system, "system_options": {"habit": habit}}
+    outcome = played(vary(resolve(given), 2, given), tmp_path)
+    assert outcome.results["verdict"] == verdict
+    ledger = read_ledger(outcome.run.ledger)
+    assert "reset" in {each.kind for each in ledger if each.plan.get("during") == "recovery"}
+
+
+@pytest.mark.parametrize(
+    ("system", "first", "second"),
+    [
+        ("compacting.py", ("kill", "power", "restart", "compact", "age"), ("kill", "power")),
+        ("relay.py", ("kill", "restart"), ("kill", "reset", "answers")),
+    ],
+)
+def test_each_activity_meets_each_second_fault_in_the_early_seeds(system, first, second):
+    given = {"env": "sim", "system": str(Path(__file__).with_name(system))}
+    seeds = [{*vary(resolve(given), seed, given).fault_kinds} for seed in range(1, 12)]
+    assert [(a, b) for a in first for b in second if not any({a, b} <= s for s in seeds)] == []
