@@ -26,6 +26,7 @@ from labrys.control.interruption import Interruption
 from labrys.control.run import lifecycle
 from labrys.control.run._experiments.runner import Runner
 from labrys.control.run._experiments.sightings import _planned
+from labrys.control.run._experiments.survivable import promised_kinds
 from labrys.control.run._experiments.unfinished import unfinished_runs
 from labrys.control.run._experiments.written import as_written
 from labrys.control.run.lifecycle import run_test
@@ -676,7 +677,9 @@ def test_the_stored_run_its_replay_and_its_file_are_one_test(tmp_path: Path) -> 
         labrys("shrink", str(failed.path), "--tries", "1", "--jobs", "1", *words).stdout
     )
     shrunk = RunDirectory(Path(told["path"]))
-    assert resolve(read_spec(Path(told["spec"]))) == shrunk.spec()
+    fields = read_spec(Path(told["spec"]))
+    assert fields.pop("variation_faults") == promised_kinds(shrunk.spec())
+    assert resolve(fields) == shrunk.spec()
     assert shrunk.spec().regression
     assert "identical to" in labrys("replay", told["path"], *words).stderr
     again = json.loads(labrys("test", told["spec"], *words).stdout)
@@ -700,7 +703,9 @@ def test_the_file_states_what_its_reader_would_choose_differently(
     Path("both.py").write_text(BOTH)
     spec = as_written(spec_of([], [], **fields))
     Path("shrunk.yaml").write_text(in_yaml(spec, Failure("logs", ""), size_of_spec(spec), []))
-    assert resolve(with_project_defaults(read_spec(Path("shrunk.yaml")), to_stderr=True)) == spec
+    read = with_project_defaults(read_spec(Path("shrunk.yaml")), to_stderr=True)
+    assert read.pop("variation_faults") == promised_kinds(spec)
+    assert resolve(read) == spec
 
 
 BOTH = """
