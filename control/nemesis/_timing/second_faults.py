@@ -54,6 +54,8 @@ _AFTERMATH_S: Final = 3.0
 """A program may resume its work for this long after it has begun to serve."""
 _TIMERS_S: Final = (10.0, 300.0)
 """For each timer that is interrupted: the least time that it still has to go."""
+_TIMER_CRASHES_MAX: Final = 4
+"""A job that changes files has several places, and a hunt has few seeds in which time passes."""
 _JOB_S: Final = (0.001, 0.05)
 """From a timer to a fault that cannot wait for an event."""
 _OUTAGE_HOURS: Final = 0.25
@@ -87,6 +89,8 @@ class SecondFaults:
         self._missed_cut: tuple[Sequence[str], float] | None = None
         """The nodes and the length of this episode's recovery, if a cut let all its calls pass."""
         self._restarts = 0
+        self._has_timer_files = False
+        """Whether the job of the last timer has changed files."""
 
     def note_length(self, package: FaultPackage, plan: Plan, length_ns: int) -> None:
         """Learn how long a stop or a command takes, so that the next one can be interrupted."""
@@ -210,7 +214,11 @@ class SecondFaults:
     def with_time(self, age: Age, plan: Plan) -> Iterator[Steps]:
         """Yield the episodes that combine the passing of time with a crash."""
         if not self._pace.keeps_rate and "kill" in self._packages:
-            yield from (self._at_timer(age, plan | {UNTIL_TIMER: each}) for each in _TIMERS_S)
+            for timer_s in _TIMERS_S:
+                for _ in range(_TIMER_CRASHES_MAX):
+                    yield self._at_timer(age, plan | {UNTIL_TIMER: timer_s})
+                    if not (self._has_timer_files and self._recovery_s < _QUICK_S):
+                        break
             yield self._long_outage(age, plan | {"hours": min(_OUTAGE_HOURS, plan["hours"])})
 
     def _at_timer(self, age: Age, plan: Plan) -> Steps:
@@ -219,11 +227,14 @@ class SecondFaults:
         yield from pace.strike(age, plan)
         timer = pace.done.get("observed", {}).get("clocks", {}).get("timer")
         yield from pace.undo([age])
+        self._has_timer_files = False
         if timer is not None:
             length_s = between(self._rng, _JOB_S) * 2
-            yield from self._strike(
+            done = yield from self._strike(
                 events.TIMER, _CRASHES, [timer["node"]], timer["left_s"], length_s
             )
+            has_places = bool(done.get("has_event") or done.get("has_places"))
+            self._has_timer_files = has_places and done.get("at") == events.FILE
 
     def _long_outage(self, age: Age, plan: Plan) -> Steps:
         """Take down a role that others connect to, for so long that their retries may run out."""

@@ -123,3 +123,12 @@ def test_each_activity_meets_each_second_fault_in_the_early_seeds(system, first,
     given = {"env": "sim", "system": str(Path(__file__).with_name(system))}
     seeds = [{*vary(resolve(given), seed, given).fault_kinds} for seed in range(1, 12)]
     assert [(a, b) for a in first for b in second if not any({a, b} <= s for s in seeds)] == []
+
+
+@pytest.mark.parametrize(("style", "verdict"), [("in-place", "invalid"), ("atomic", "valid")])
+def test_one_passing_of_time_crashes_an_hourly_job_at_several_places(tmp_path, style, verdict):
+    faults = {"age": {"steps_max": 1500}, "kill": {}}
+    outcome = run(tmp_path, "timer", style, faults=faults, fault_rounds=2)
+    assert outcome.results["verdict"] == verdict
+    crashes = sum(each.plan.get("during") == "timer" for each in read_ledger(outcome.run.ledger))
+    assert verdict == "invalid" or crashes == 8
