@@ -24,6 +24,7 @@ from labrys.control.nemesis._routine.age import UNTIL_TIMER
 from labrys.control.report.labels import _sides_text, grudge_text
 
 _NAMED_MAX: Final = 3
+_REPEATED: Final = "duplicate-elements"
 _PHRASES: Final = {
     "membership:remove": "{} removed from the cluster",
     "restart-storm": "{} restarting repeatedly",
@@ -139,7 +140,8 @@ def with_faults(
             told = _before_failing(finding.data.get("nodes", ()), faults, history)
         elif (place := _place(finding, operations, line_time)) is not None:
             told, named = _sentence(faults, *place)
-            cause = _cause(finding, faults, named, operations, place)
+            cause = _during_write(finding, faults, operations)
+            cause = cause or _cause(finding, faults, named, operations, place)
             told = f"{cause} {told}" if cause else told
         else:
             told = None
@@ -252,6 +254,20 @@ def _sentence(
         until = f"until {last.end_ns / 1e9:.3f} s"
         return f"The last fault before that: {last.words(node)}, {until}.", [last]
     return "No fault was active.", []
+
+
+def _during_write(
+    finding: Finding, faults: Sequence[Applied], operations: Mapping[int, Operation]
+) -> str | None:
+    """Name a fault that was active during a repeated write, and so may have caused a retry."""
+    is_repeated = finding.kind == kinds.DUPLICATED or finding.data.get("anomaly") == _REPEATED
+    if not is_repeated or len(finding.ops) < 2 or min(finding.ops) not in operations:
+        return None
+    write = operations[min(finding.ops)]
+    end_ns = (write.completion or write.invoke).time
+    during = [one for one in faults if one.start_ns <= end_ns and write.invoke.time < one.end_ns]
+    worst = max(during, key=lambda fault: fault._harm, default=None)
+    return f"The fault during the write: {worst._dated(node_of(write))}." if worst else None
 
 
 def _cause(
