@@ -79,11 +79,11 @@ class Deployment:
         self.stage = stage = make_stage(scenario, directory.path, self._tell, lambda: self._stop())
         self.system = stage.system
         self.leaders = LeaderWatch(scenario.spec.system, stage, directory.path)
+        self._log_files = LogFiles(scenario.backend, stage.system, self._tell)
         self._prepare_faults(scenario, directory)
         self.supervisor = Supervision(stage, self.nemesis)
         self._connect(give_up, remark)
         self._own_errors = ErrorWatch()
-        self._log_files = LogFiles(scenario.backend, stage.system, self._tell)
         self.crashes = CrashWatch(stage, directory, self._log_files.local_copies, self._tell)
         self._capture = PacketCapture(scenario.backend, stage.system, self._tell)
         self._resources = ResourceWatch(stage, directory.path, lambda: self._ledger._active)
@@ -125,7 +125,8 @@ class Deployment:
         assert seed is not None, "only a resolved spec can be run"
         self.scenario, self._directory = scenario, directory
         self._ledger = Ledger(directory.ledger, stage.clock_ns, is_durable=stage.is_real)
-        self.nemesis = Nemesis(stage.packages, self._ledger, stream(seed, "nemesis"))
+        lengths = self._log_files.lengths if stage.is_real else None
+        self.nemesis = Nemesis(stage.packages, self._ledger, stream(seed, "nemesis"), lengths)
 
     def _connect(self, give_up: Callable[[], bool], remark: Callable[[Remark], None]) -> None:
         """Let the nemesis and the system use the supervisor and the waits of this run."""
