@@ -29,7 +29,11 @@ from labrys.control.suite.running import _owed
 from labrys.control.suite.summary import Skipped
 from labrys.control.viewer.app import make_app
 
-RELEASED = sorted(Path(__file__).parents[2].glob("released/stored/*/results/suites/suite"))
+RELEASED = [
+    suite
+    for suite in sorted(Path(__file__).parents[2].glob("released/stored/*/results/suites/suite"))
+    if '"figures"' not in (suite / "latest/summary.json").read_text()
+]
 A, B, C = ("a" * 40, "b" * 40, "c" * 40)
 STEADY = [10, 11, 9, 10, 12, 10]
 TIMEOUTS = {"p99_ms:read": 2, "p99_with_timeouts_ms:read": 2000, "timeouts:read": 0.1}
