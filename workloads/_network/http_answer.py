@@ -1,6 +1,7 @@
 """Reads an answer of HTTP/1.1 (RFC 9112)."""
 
 import re
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from functools import lru_cache
 from http import HTTPStatus
@@ -209,5 +210,7 @@ class _Reader:
     def _check_size(self, size_bytes: int) -> None:
         if size_bytes < 0:
             raise ValueError(f"the response has a negative size: {size_bytes} bytes")
+        if size_bytes > sys.maxsize:
+            raise ValueError(f"the response has an impossible size: {size_bytes} bytes")
         if size_bytes > self._bytes_max:
             raise TooLongError(_BAD_ANSWER, f"longer than {self._bytes_max} bytes")
