@@ -145,9 +145,10 @@ class _Latencies:
         )
         summary = f"{rate:.0f} ops/s; latency p50/p99: {told}"
         data = {"latency_ms": figures, "ok_per_s": round(rate, 1), "seconds": round(seconds, 3)}
-        if self._timed_out:
-            data["latency_with_timeouts_ms"] = {f: self._with_timeouts(f) for f in self._timed_out}
-            count = sum(each.count for each in self._timed_out.values())
+        both = {f: self._with_timeouts(f) for f in self._timed_out}
+        if timed := {f: its for f, its in both.items() if its["count"] >= _TIMED_MIN}:
+            data["latency_with_timeouts_ms"] = timed
+        if count := sum(each.count for each in self._timed_out.values()):
             summary += f"; {counted(count, 'timeout')} outside faults and recoveries"
         hint = None
         if slow := self._slowdown.found():

@@ -9,7 +9,7 @@ Figures = dict[str, Annotated[float, msgspec.Meta(ge=0, le=1e15)]]
 """By name. The name of a latency ends with its operation, as in `p50_ms:read`."""
 
 _TIMED_MIN: Final = 5
-"""An operation with fewer timed requests has no latency worth comparing."""
+"""An operation with fewer successes has no latency worth comparing."""
 _OF_OUTAGES: Final = (
     "downtime_s", "longest_outage_s", "slowest_recovery_s", "failover_s", "slowest_failover_s",
 )  # fmt: skip
@@ -21,11 +21,7 @@ def figures_of(results: Mapping[str, Any]) -> Figures:
         results["checkers"].get(name, {}).get("data", {}) for name in ("perf", "availability")
     )
     peak_bytes = max(results.get("peak_memory_bytes", {}).values(), default=None)
-    with_timeouts = {
-        f: both
-        for f, both in perf.get("latency_with_timeouts_ms", {}).items()
-        if both["count"] >= _TIMED_MIN
-    }
+    with_timeouts = perf.get("latency_with_timeouts_ms", {})
     found = {
         "rate": perf.get("ok_per_s"),
         **{
