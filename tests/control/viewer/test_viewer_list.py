@@ -244,6 +244,14 @@ def test_a_run_is_listed_with_its_system(tmp_path: Path, name: str, text: str) -
     assert ">mydb</td>" in Pages().row(read_entry(tmp_path, "x", Progress()))
 
 
+def test_a_row_has_the_tested_commit_and_not_the_checksum_of_labrys(tmp_path: Path) -> None:
+    (tmp_path / "results.json").write_text('{"verdict": "valid", "revision": "c0ffee"}')
+    places = '"run": "", "project": "", "started_in": ""'
+    (tmp_path / "tested.json").write_text(f'{{{places}, "commit": "0123456789", "dirty": true}}')
+    row = Pages().row(read_entry(tmp_path, "x", Progress()))
+    assert (">01234567+</td>" in row, "c0ffee" in row) == (True, False)
+
+
 def test_of_many_nights_and_faults_the_last_are_shown() -> None:
     many = [
         made(faults=f"kind-{number:02}", started=f"2026-03-{30 - number % 20:02} 01:00:00")
