@@ -194,8 +194,8 @@ def _checker_of_script(
 ) -> DataChecker:
     """Return `main`, or a stricter checker if only `allows_stale_reads` has chosen it.
 
-    Eventual consistency cannot judge a cas or a repeated value, which a script may send. A history
-    that is linearizable keeps the weaker promise too.
+    Eventual consistency cannot fully judge a cas or a repeated value, which a script may send. A
+    history that is linearizable keeps the weaker promise too.
     """
     if not scenario.tolerates_stale_reads or type(main) is not type(main_checker(scenario)):
         return main
