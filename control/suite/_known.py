@@ -5,6 +5,7 @@ from typing import Final
 
 from labrys.control.judging._failures.known_bugs import Scope
 from labrys.control.judging._failures.names import broader_name
+from labrys.control.spec._project.tested import some
 from labrys.control.suite._trends.nights import AGAIN
 from labrys.control.suite.summary import Result, Summary
 
@@ -22,8 +23,11 @@ def entry_for(name: str, runs: Sequence[Result]) -> str:
 
 
 def known_bug_notes(summary: Summary) -> Iterator[str]:
-    """Yield a line for each entry that could be removed, or that hides more than it has to."""
+    """Yield a line for each entry that could be removed, or that may be too narrow or too wide."""
     yield from summary._absent_bugs
+    for name in summary.known_bugs:
+        if tests := sorted({run.cell for run in summary.findings if name in run.causes}):
+            yield f"the known bug {name} is limited to other tests or faults than in {some(tests)}"
     for name in summary.known_everywhere:
         runs = [run for run in summary.runs if name in run.known_bugs]
         if runs and name == broader_name(name):

@@ -11,6 +11,7 @@ from tests.control.suite.test_suite_bugs import LOST, invalid, night
 from labrys.checkers.verdict import Verdict
 from labrys.control.suite._bugs import absent_bugs_of, bugs_of
 from labrys.control.suite._hunting import last_failures
+from labrys.control.suite._known import known_bug_notes
 from labrys.control.suite.changes import with_changes
 from labrys.control.suite.markdown import markdown
 from labrys.control.suite.writing import write_summary
@@ -103,6 +104,13 @@ def test_a_bug_keeps_its_commits_and_its_one_report_for_months(tmp_path, monkeyp
 def test_a_failure_outside_a_limited_entry_is_not_blamed_on_the_known_bug(tmp_path):
     *_, last = play(tmp_path, ". F k k F", known_bugs=[LOST])
     assert bugs_of(last)[0].last_good.span == "c4..c5"
+    assert "is limited to other tests or faults than in a" in markdown(last)
+
+
+def test_an_entry_without_limits_gets_a_narrower_one():
+    run = msgspec.structs.replace(RUNS["k"], applied_faults=["kill"])
+    (note,) = known_bug_notes(summary(run, known_bugs=[LOST], known_everywhere=[LOST]))
+    assert note.endswith(f'narrower: {{name: "{LOST}", tests: ["a"], faults: ["kill"]}}')
 
 
 def test_a_killed_night_does_not_hide_the_seeds_that_failed_before_it(tmp_path):
