@@ -10,6 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.nemesis.network.partition import SHAPES, Partition
 
 _EARLIER: Final = re.compile(rb"# labrys 0\.[1-4]\.")
@@ -22,7 +23,8 @@ def with_earlier_shapes(fields: Mapping[str, Any], spec: Path) -> dict[str, Any]
     faults = fields.get("faults")
     given = {str(kind): {} for kind in faults} if isinstance(faults, list) else faults
     options = given.get(Partition.kind) if isinstance(given, dict) else None
-    is_drawn_again = fields.get("env") == "sim" and not any(map(fields.get, _OTHER_TIMINGS))
+    is_simulated = backend_of(str(fields.get("env"))).is_simulated
+    is_drawn_again = is_simulated and not any(map(fields.get, _OTHER_TIMINGS))
     if not (given and isinstance(options, dict) and is_drawn_again and _is_earlier(spec)):
         return dict(fields)
     return {**fields, "faults": {**given, Partition.kind: {"shapes": [*SHAPES], **options}}}
