@@ -81,7 +81,7 @@ class Exposing(Generator, frozen=True):
     """Each worker with the functions that were answered when it last tried them."""
     fault_steps: int = 0
     steering: Steering | None = None
-    """It asks for large values when a fault is about to interrupt the writes."""
+    """It asks for large values before a fault, and for writes to a leader that was cut off."""
 
     @classmethod
     def of(cls, keyed_ops: Source, accepted: Collection[Unusual] | None = ()) -> "Exposing":
@@ -99,6 +99,8 @@ class Exposing(Generator, frozen=True):
 
     def op(self, ctx: Context) -> Step | None:
         state = self if ctx._fault_steps == self.fault_steps else self._disturbed(ctx)
+        if self.steering and self.steering.writers & ctx.free and state.spare_left >= 1:
+            return state._write_once(ctx.only(self.steering.writers))
         running = state.running
         if running is not None and running.thread & ctx.free:
             return state._scripted(ctx.only(running.thread), running)

@@ -25,6 +25,8 @@ class Steering:
     """How many workers are in use, if some are kept in reserve."""
     is_extreme = False
     """Whether the next writes have large values, or arguments from the ends of their ranges."""
+    writers = 0
+    """The mask of the workers whose next operation writes a register that nothing overwrites."""
 
     @property
     def has_unanswered(self) -> bool:

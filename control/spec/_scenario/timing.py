@@ -17,6 +17,7 @@ from labrys.control.nemesis._timing import moves, pivots
 from labrys.control.nemesis._timing.application import ApplicationRounds
 from labrys.control.nemesis._timing.drawn_moves import drawn_moves
 from labrys.control.nemesis._timing.events import MAINTENANCE, is_in_first_start
+from labrys.control.nemesis._timing.isolation_writes import IsolationWrites
 from labrys.control.nemesis._timing.maintenance import MaintenanceRounds
 from labrys.control.nemesis._timing.moves import Move
 from labrys.control.nemesis._timing.progress import Progress
@@ -42,6 +43,7 @@ from labrys.workloads._promises.steering import Steering
 from labrys.workloads._promises.workload import PromiseWorkload
 from labrys.workloads.booleans import as_boolean
 from labrys.workloads.generator import Generator, operation_plan
+from labrys.workloads.generator.context import mask_of
 
 if TYPE_CHECKING:
     from labrys.control.spec._scenario.scenario import Scenario
@@ -80,16 +82,23 @@ class FixedTimes:
 
     def generator(self, scenario: Scenario, nemesis: Nemesis, progress: Progress) -> Generator:
         """Return the operations of the clients and the nemesis, without the time limit."""
-        spec = self.spec
+        spec, steering = self.spec, Steering()
         if spec.operations is not None:
             own = scenario.workload
             play = own.playing if isinstance(own, PromiseWorkload) else operation_plan.play
             clients = generator.clients(play(spec.operations, spec.concurrency))
         elif spec._is_flat_out:
-            clients = workload_operations(scenario)
+            clients = workload_operations(scenario, steering)
         else:  # In this order, the workload's generator is called only when an operation is due.
-            clients = generator.stagger(1 / spec._ops_per_s, workload_operations(scenario))
-        return generator.any_of(clients, generator.nemesis(self._faults(nemesis)))
+            operations = workload_operations(scenario, steering)
+            clients = generator.stagger(1 / spec._ops_per_s, operations)
+        both = generator.any_of(clients, generator.nemesis(self._faults(nemesis)))
+        draws_registers = scenario.exposing is not None and spec.operations is None
+        # Stored simulated runs are replayed from their seeds, so their operations must not change.
+        if scenario.backend.is_simulated or not (draws_registers and "partition" in spec.faults):
+            return both
+        one_per_node = range(min(len(scenario.client_nodes), spec.concurrency // 2))
+        return IsolationWrites(both, steering, mask_of(one_per_node))
 
     def _faults(self, nemesis: Nemesis) -> Generator:
         return nemesis.generator(self.spec.timetable)
