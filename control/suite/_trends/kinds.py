@@ -30,7 +30,8 @@ class Kind(NamedTuple):
 TRENDS: Final = {
     "downtime_s": Kind("time without service", " s", offset=1, factor=1.5),
     "longest_outage_s": Kind("longest outage", " s", offset=1, factor=1.5),
-    "failover_s": Kind("failover time", " s", offset=0.2, factor=1.5),
+    # An election waits for timers, which a busy machine hardly slows down.
+    "failover_s": Kind("failover time", " s", offset=0.2, factor=1.5, is_timed=False),
     "slowest_recovery_s": Kind("slowest recovery time", " s", offset=1, factor=2),
     "rate": Kind("rate", " ops/s", offset=1, factor=1.5, is_more_better=True),
     "p50_ms": Kind("median latency", " ms", offset=0.5, factor=1.8, is_erratic=False),

@@ -137,6 +137,12 @@ def test_a_named_night_widens_no_range_once_the_nights_before_it_are_forgotten(
         assert bool(made.unusual) == bool(seconds)
 
 
+def test_a_busy_night_does_not_hide_a_slow_election(tmp_path):
+    for day, (seconds, busy) in enumerate([(1, 1)] * 5 + [(5, 4)], start=1):
+        made = night(tmp_path, day, result("a", figures={"failover_s": seconds}, contention=busy))
+    assert [each.figure for each in made.unusual] == ["failover_s"]
+
+
 def test_timeouts_continue_the_trend_of_a_latency(tmp_path):
     night(tmp_path, 1, timed(5))
     made = night(tmp_path, 2, result("a", figures={"p50_with_timeouts_ms:read": 2000}))
