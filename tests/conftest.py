@@ -17,6 +17,8 @@ from tests.fork_server import ForkServers, pin_seeds, warm_up
 from tests.matrix.table import printed
 from tests.process_guard import ProcessGuard
 
+from labrys.control._secrets import masking
+
 # A test asserts no time, and a busy machine is not a bug. Only `make nightly` draws new examples.
 _PATIENT = {"deadline": None, "suppress_health_check": [HealthCheck.too_slow]}
 settings.register_profile("nightly", derandomize=False, print_blob=True, **_PATIENT)
@@ -182,3 +184,10 @@ def assumed_kernel(monkeypatch):
     """Let a hunt draw its seeds as if the native kernel worked, without trying that out."""
     stand_in = SimpleNamespace(obstacle=lambda: None)
     monkeypatch.setattr("labrys.control.hunt._strategies.subject.requirements", stand_in)
+
+
+@pytest.fixture(autouse=True, scope="module")
+def _forget_credentials():
+    """A process masks what it has learned for ever, which must not reach other modules' tests."""
+    yield
+    masking.adopt({})

@@ -76,11 +76,17 @@ def given_to_client(names: Iterable[str]) -> dict[str, str]:
 @lru_cache(maxsize=1024)
 def _secrets_in(name: str, value: str) -> tuple[str, ...]:
     """Return a value that could be a secret, and the parts that the test may use separately."""
-    if _NO_SECRET.fullmatch(f"{name}={value}") or ("/" in value and os.path.exists(value)):
+    if _NO_SECRET.fullmatch(f"{name}={value}") or _is_path(value):
         return ()
     parts = random_parts(value)
     is_unusual = parts or _UNLIKE_WORDS.fullmatch(_ADDRESS.sub("", value))
     return (value.strip(), *parts) if is_unusual else ()
+
+
+def _is_path(value: str) -> bool:
+    """Whether a value names a place on this machine, which the test may still have to create."""
+    top = re.match(r"/?[^/]+/", value)
+    return os.path.isdir(top[0]) if top else "/" in value and os.path.exists(value)
 
 
 def _is_searchable(file: Path) -> bool:

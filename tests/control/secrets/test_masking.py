@@ -121,6 +121,14 @@ def test_what_a_client_reads_is_masked_under_any_name_if_it_is_unusual(
     assert masked(value) == ("[masked:SHOP_LOGIN]" if is_masked else value)
 
 
+@pytest.mark.parametrize("is_local", [True, False])
+def test_a_folder_that_does_not_exist_yet_is_not_a_secret(tmp_path, monkeypatch, is_local):
+    value = f"{tmp_path if is_local else '/DUMMY-hooks'}/later/x8Kq2Lm9Zt4b"
+    monkeypatch.setenv("SHOP_PLACE", value)
+    given_to_client(["SHOP_PLACE"])
+    assert (masked(value) == value) == is_local
+
+
 def test_a_variable_counts_as_read_if_a_script_names_it(monkeypatch):
     values = {"SHOP_SEAT": "ann:x8Kq2Lm9Zt4b", "UNREAD": "DUMMY-2a", "SHOP_COMMIT": "4f2a09c1"}
     for name, value in values.items():
