@@ -68,7 +68,7 @@ def is_setting(name: str, value: str) -> bool:
 
 
 def is_doubtful_name(name: str) -> bool:
-    """Whether a name could be that of ordinary data, as `object_key` could."""
+    """Whether a name could also describe ordinary data, as `object_key` could."""
     words = _words_of(name)
     return not _SURELY_SECRET.search(words) or bool(_ABOUT_PASSWORDS.search(words))
 

@@ -129,7 +129,7 @@ class Secrets:
 
 
 def _is_data(name: str, value: str) -> bool:
-    """Whether a field has ordinary data, although its name could be that of a credential."""
+    """Whether a field has ordinary data, although its name suggests a credential."""
     if _OF_DATA.search(name):
         return True
     return is_doubtful_name(name) and not _OF_LOGIN.search(name) and not random_parts(value)

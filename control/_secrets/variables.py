@@ -1,6 +1,6 @@
 """Masks the long or random-looking values of the environment variables that a test reads.
 
-labrys sees the lookups of the test's Python code. It cannot see those of a script or of another
+labrys sees the lookups of the test's Python code. It cannot see lookups by a script or another
 program, so a variable also counts as read if a command or a file of the test names it.
 """
 
@@ -56,7 +56,7 @@ def learn_named(text: str = "", files: Iterable[Path] = ()) -> None:
 
 
 def named_in(names: tuple[str, ...], text: str, files: Iterable[Path]) -> list[str]:
-    """Return those of these names that are in a text, or in one of these files."""
+    """Return the names that appear in a text, or in one of these files."""
     words = {*re.findall(r"\w+", text)}
     for file in files:
         with suppress(OSError):  # Whoever uses the file will report that.

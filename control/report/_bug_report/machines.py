@@ -23,7 +23,7 @@ class Namespaces:
     def __init__(self, nodes: Sequence[str]) -> None:
         self.nodes = nodes
         self.addresses = {node: f"{_NETWORK}.{n}" for n, node in enumerate(nodes, 1)}
-        """The addresses that replace those of the test in requests and start commands."""
+        """These replace the test's addresses in requests and start commands."""
 
     def preparation(self) -> Iterator[str]:
         """Yield what the reader does before starting the nodes, as Markdown."""
