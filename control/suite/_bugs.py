@@ -222,25 +222,29 @@ class Bug(msgspec.Struct, frozen=True, kw_only=True):
 
 def bugs_of(summary: Summary) -> list[Bug]:
     """Return the bugs: the worst verdict first, then new ones, then those of most runs."""
+    bugs = _undated_bugs(summary)
+    if summary.earlier is not None:
+        bugs = [_dated(bug, summary) if bug.name else bug for bug in bugs]
+    return sorted(bugs, key=lambda b: (WORST_FIRST.index(b.verdict), bool(b.since), -len(b.runs)))
+
+
+def _undated_bugs(summary: Summary) -> list[Bug]:
     runs_of = Counter((run.system, run.bug) for run in summary.runs)
     alike: dict[tuple[Verdict, str, str | None], list[Result]] = {}
     for run in summary.findings:
         alike.setdefault((run.verdict, run.system, run.bug), []).append(run)
-    bugs = [
+    return [
         bug
         for (_, system, deliberate), runs in alike.items()
         for bug in _among(runs, runs_of[system, deliberate])
     ]
-    if summary.earlier is not None:
-        bugs = [_dated(bug, summary) if bug.name else bug for bug in bugs]
-    return sorted(bugs, key=lambda b: (WORST_FIRST.index(b.verdict), bool(b.since), -len(b.runs)))
 
 
 def absent_bugs_of(summary: Summary) -> list[Absent]:
     """Return the bugs of earlier nights that are gone now, or may be."""
     if not summary.earlier:
         return []
-    return absent_bugs(_nights(summary, bugs_of(summary)), summary.known_bugs)
+    return absent_bugs(_nights(summary, _undated_bugs(summary)), summary.known_bugs)
 
 
 def facts_of(summary: Summary) -> dict[str, Any]:
