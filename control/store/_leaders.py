@@ -35,14 +35,21 @@ def leaders_at_faults(
                 claims[change.node] = change.term or 0, change.time
             else:
                 claims.pop(change.node, None)
-        plan = event.plan
-        if plan.get("no_leader"):
+        if event.plan.get("no_leader"):
             continue
-        if plan.get("targets") == targets.LEADER and plan.get("nodes"):
-            found[event.id] = plan["nodes"][0]
+        if leader := targeted_leader(event):
+            found[event.id] = leader
         elif claims:  # A node that was killed or cut off has not withdrawn its older claim.
             found[event.id] = max(claims, key=claims.__getitem__)
     return found
+
+
+def targeted_leader(planned: FaultEvent) -> str | None:
+    """Return the target of a fault that was aimed at the leader and has found one."""
+    plan = planned.plan
+    if plan.get("targets") == targets.LEADER and plan.get("nodes") and not plan.get("no_leader"):
+        return str(plan["nodes"][0])
+    return None
 
 
 def raftkv_roles(

@@ -15,6 +15,7 @@ from typing import Final, Protocol
 from labrys.checkers import kinds
 from labrys.checkers.transactions.levels import PROCESS, REALTIME
 from labrys.control.errors import UsageError
+from labrys.control.judging._failures.known_bugs import NO_FAULTS
 from labrys.control.judging._failures.names import (
     sentences_of,
     without_line_number,
@@ -43,7 +44,6 @@ _EXPLAINED_BY: Final[Mapping[str, tuple[str, ...]]] = {
     kinds.STALL: (_CRASH,),
 }
 """Symptoms that others can bring about, and how the names of those begin."""
-_NO_FAULTS: Final = "none"
 
 
 class Failed(Protocol):
@@ -184,4 +184,4 @@ def _fault_kinds(run: Failed) -> frozenset[str]:
     faults = run.faults.removeprefix("{").removesuffix("}")
     while (bare := re.sub(r"\{[^{}]*\}", "", faults)) != faults:
         faults = bare
-    return frozenset(each.partition(":")[0].strip() for each in faults.split(",")) - {_NO_FAULTS}
+    return frozenset(each.partition(":")[0].strip() for each in faults.split(",")) - {NO_FAULTS}

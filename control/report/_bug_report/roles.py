@@ -9,6 +9,7 @@ from labrys.control.report._bug_report.markup import names
 from labrys.control.report.data._long_logs import logs_with_all_roles
 from labrys.control.report.data.roles import role_spans
 from labrys.control.store._files.roles import LEADER, RoleChange, read_roles
+from labrys.control.store._leaders import targeted_leader
 from labrys.control.store.run_files import RunFiles, _with_logs
 
 
@@ -34,10 +35,8 @@ def leader_changes(run: RunFiles, from_ns: float, until_ns: float) -> list[RoleC
 
 def aimed_leader(planned: FaultEvent) -> str | None:
     """Return the leader that a fault has found just before it began, if it looked for one."""
-    plan = planned.plan
-    if plan.get("targets") == LEADER and plan.get("nodes") and not plan.get("no_leader"):
-        return str(plan["nodes"][0])
-    return plan.get("from") if planned.kind == "leadership" else None
+    resigning = planned.plan.get("from") if planned.kind == "leadership" else None
+    return targeted_leader(planned) or resigning
 
 
 class Roles:
