@@ -10,6 +10,7 @@ from urllib.parse import quote, urlencode, urlsplit
 
 import msgspec
 
+from labrys.control.systems._clients.json_stream import JsonStream
 from labrys.control.systems._clients.operation import operation
 from labrys.workloads._network.http_answer import Answer, TooLongError
 from labrys.workloads._network.http_connection import BYTES_MAX, connected, connection_to, exchange
@@ -105,9 +106,20 @@ class JsonClient:
         answer = self._exchange(method, path, msgspec.json.encode(body))
         return answer.status, answer.content
 
-    def _exchange(
-        self, method: str, path: str, content: bytes, headers: Mapping[str, object] | None = None
-    ) -> Answer:
+    def stream(self, method: str, path: str, *bodies: Any) -> JsonStream:
+        """Send a request whose response has one JSON value per line, such as a watch.
+
+        The `bodies` are sent as JSON, one per line. Raises as `call` does, also for any status
+        other than 200. Close the stream when you are done with it.
+        """
+        request = self.__request(method, path, msgspec.json.Encoder().encode_lines(bodies), None)
+        opened, self._connection.sock = self._connected(), None  # The next request reconnects.
+        operation.count(1)
+        return JsonStream(opened, request, self.response_bytes_max)
+
+    def __request(
+        self, method: str, path: str, content: bytes, headers: Mapping[str, object] | None
+    ) -> bytes:
         if headers or self.__login is not None:
             lines = self.__header_lines(headers or {})
         else:
@@ -116,9 +128,14 @@ class JsonClient:
             f"{method} {_quoted(self._place.path + path)} HTTP/1.1\r\n"
             f"{lines}Content-Length: {len(content)}\r\n\r\n"
         )
+        return head.encode() + content
+
+    def _exchange(
+        self, method: str, path: str, content: bytes, headers: Mapping[str, object] | None = None
+    ) -> Answer:
+        request, bytes_max = self.__request(method, path, content, headers), self.response_bytes_max
         opened = self._connected()
         operation.count(1)
-        request, bytes_max = head.encode() + content, self.response_bytes_max
         try:
             answer = exchange(self._connection, opened, request, bytes_max=bytes_max)
         except TooLongError as error:

@@ -2,7 +2,8 @@
 
 import re
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from functools import lru_cache
 from http import HTTPStatus
 from typing import Any, Final, NamedTuple
@@ -83,10 +84,43 @@ def read_answer(receive: Callable[[], bytes], bytes_max: float, *, is_head: bool
     """
     try:
         return _Reader(receive, bytes_max).answer(is_head=is_head)
-    except EOFError:
-        raise ValueError("the connection closed before the response was complete") from None
-    except ValueError as error:
-        raise ValueError(f"{_MALFORMED}: {error}") from error
+    except (EOFError, ValueError) as error:
+        raise _unreadable(error) from error
+
+
+class Pieces:
+    """The content of a response that need not end, as it arrives. Raises as `read_answer` does."""
+
+    def __init__(self, receive: Callable[[], bytes], bytes_max: float) -> None:
+        """Read the headers. Each piece may have `bytes_max`."""
+        with _checked():
+            self._reader = _Reader(receive, bytes_max)
+            self._head = self._reader.final_head()
+        self.status = self._head.status
+
+    @property
+    def has_more(self) -> bool:
+        """Whether the next piece has begun to arrive."""
+        return self._reader.has_unread
+
+    def next(self) -> bytes:
+        """Return the next piece, or none at the end of a chunked response."""
+        with _checked():
+            return self._reader.chunk() if self._head.is_chunked else self._reader.some()
+
+
+@contextmanager
+def _checked() -> Iterator[None]:
+    try:
+        yield
+    except (EOFError, ValueError) as error:
+        raise _unreadable(error) from error
+
+
+def _unreadable(error: EOFError | ValueError) -> ValueError:
+    if isinstance(error, EOFError):
+        return ValueError("the connection closed before the response was complete")
+    return ValueError(f"{_MALFORMED}: {error}")
 
 
 class _Head(msgspec.Struct, frozen=True):
@@ -142,9 +176,7 @@ class _Reader:
         self._unread = self._more()
 
     def answer(self, *, is_head: bool) -> Answer:
-        head = self._head()
-        while head.status < 200:
-            head = self._head()
+        head = self.final_head()
         if is_head:
             content = b""
         elif head.length is not None:
@@ -154,6 +186,29 @@ class _Reader:
         else:
             return Answer(head.status, self._rest(), True, False, head.fields, head.cookies)
         return Answer(head.status, content, head.is_last, True, head.fields, head.cookies)
+
+    @property
+    def has_unread(self) -> bool:
+        return bool(self._unread)
+
+    def final_head(self) -> _Head:
+        head = self._head()
+        while head.status < 200:
+            head = self._head()
+        return head
+
+    def some(self) -> bytes:
+        content, self._unread = self._unread or self._more(), b""
+        return content
+
+    def chunk(self, after_bytes: int = 0) -> bytes:
+        if not (size_bytes := int(self._line().partition(b";")[0], 16)):
+            return b""
+        self._check_size(after_bytes + size_bytes)
+        content = self._exactly(size_bytes)
+        if self._line():
+            raise ValueError("a chunk of the response is longer than its declared size")
+        return content
 
     def _head(self) -> _Head:
         while (end := _END_OF_HEAD.search(self._unread)) is None:
@@ -168,11 +223,8 @@ class _Reader:
 
     def _chunks(self) -> bytes:
         content = bytearray()
-        while size_bytes := int(self._line().partition(b";")[0], 16):
-            self._check_size(len(content) + size_bytes)
-            content += self._exactly(size_bytes)
-            if self._line():
-                raise ValueError("a chunk of the response is longer than its declared size")
+        while chunk := self.chunk(len(content)):
+            content += chunk
         while self._line():
             pass  # No client needs the trailers.
         return bytes(content)

@@ -48,11 +48,11 @@ def connect(endpoint: tuple[str, int], timeout_s: float) -> socket.socket:
     return connected
 
 
-def has_news(idle: socket.socket) -> bool:
+def has_news(idle: socket.socket, within_s: float = 0) -> bool:
     """Whether a socket on which no response is awaited has something to read, such as its end."""
     waiting = select.poll()
     waiting.register(idle, select.POLLIN)
-    return bool(waiting.poll(0))
+    return bool(waiting.poll(within_s * 1000))
 
 
 class _LoopSocket(socket.socket):

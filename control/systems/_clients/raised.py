@@ -9,6 +9,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Final
 
+from labrys.control._own_errors.origin import PROMISING
 from labrys.control.systems._clients.assertions import words_of
 from labrys.control.systems._clients.request_assertions import RequestFailure, request_failure
 from labrys.control.systems.own_file import _loaded, _shown
@@ -86,10 +87,10 @@ def _asserts_for_caller(frame: FrameType) -> bool:
 
 def is_users_code(frame: FrameType) -> bool:
     """Whether the code is not part of labrys, of Python or of an installed package."""
-    file = frame.f_code.co_filename
-    if file in _loaded:
+    file, module = frame.f_code.co_filename, str(frame.f_globals.get("__name__"))
+    if file in _loaded or module.startswith(PROMISING):
         return True
-    if str(frame.f_globals.get("__name__")).startswith("labrys.") or file.startswith("<"):
+    if module.startswith("labrys.") or file.startswith("<"):
         return False
     path, standard_library = Path(file), os.path.dirname(traceback.__file__)
     return _LIBRARY_FOLDERS.isdisjoint(path.parts) and not path.is_relative_to(standard_library)

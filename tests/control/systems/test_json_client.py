@@ -3,7 +3,7 @@
 import socket
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import nullcontext, suppress
+from contextlib import closing, nullcontext, suppress
 
 import pytest
 
@@ -244,3 +244,44 @@ def test_cookies_and_headers_are_sent_only_after_keep_login(server, client):
     assert b"Cookie" not in before
     assert b"Authorization: Bearer t\r\nCookie: a=1; b=2\r\n" in after
     assert b"Cookie: b=2\r\n" in last
+
+
+def chunks(*pieces):
+    return CHUNKED + b"".join(b"%x\r\n%s\r\n" % (len(piece), piece) for piece in pieces)
+
+
+@pytest.mark.parametrize(
+    "response",
+    [chunks(b'{"a"', b":1}\n\n[2]\n", b""), b'HTTP/1.0 200 OK\r\n\r\n{"a":1}\r\n[2]\n'],
+    ids=["chunked", "until closed"],
+)
+def test_stream_returns_each_line_and_then_reports_its_end(server, client, response):
+    served = server.serve(response)
+    with closing(client.stream("POST", "/watch", {"from": 1}, {})) as stream:
+        assert [stream.next(30), stream.next(30)] == [{"a": 1}, [2]]
+        with pytest.raises(IndefiniteError):
+            stream.next(30)
+    assert served.result()[0].endswith(b'\r\n\r\n{"from":1}\n{}\n')
+
+
+def test_silent_stream_stays_usable(server, client):
+    server.serve(chunks(b"1\n"), b"")
+    with closing(client.stream("GET", "/watch")) as stream:
+        assert [stream.next(30), stream.next(), stream.next(0.01)] == [1, None, None]
+
+
+@pytest.mark.parametrize(
+    ("response", "code"),
+    [
+        (b"HTTP/1.1 503 No\r\nContent-Length: 2\r\n\r\nno", "http-503"),
+        (chunks(b"<html>\n"), "bad-answer"),
+        (chunks(b"1" * 60, b"1" * 60, b"1" * 60), "bad-answer"),
+        (CHUNKED + b"zz\r\n", "broken-connection"),
+    ],
+)
+def test_broken_stream_has_an_unknown_outcome(server, client, response, code):
+    server.serve(response)
+    client.response_bytes_max = 100
+    with pytest.raises(IndefiniteError) as raised:
+        client.stream("GET", "/watch").next(30)
+    assert raised.value.code == code
