@@ -50,7 +50,7 @@ class RaftLog:
             node
             for fault in evidence.faults
             if fault.plan.get("forgets") is True
-            for node in fault.targets
+            for node in (*fault.targets, *fault.plan.get("or_later", ()))
         }
         is_early = self._events is not None
         if is_early and len(evidence.logs) == 1:

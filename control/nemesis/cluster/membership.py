@@ -6,8 +6,8 @@
     leader     the leader is removed, then the next leader, and so on
 
 The undo makes every node a member again; after `shrink` and `leader` it adds them one by one.
-Removed nodes keep running: a removed server must not disturb the others. The evidence is the
-membership that the cluster itself reports.
+Removed nodes keep running, since a removed server must not disturb the others, unless the system
+`rejoins_empty`. The evidence is the membership that the cluster itself reports.
 
 The seed chooses the candidates. Which of them are removed depends on the current members: the
 remaining live nodes always keep a majority.
@@ -22,6 +22,7 @@ from labrys.control.environments.process import State
 from labrys.control.errors import ClusterError, UsageError
 from labrys.control.nemesis import targets
 from labrys.control.nemesis._timing.polling import poll
+from labrys.control.nemesis.cluster._rejoining import Rejoining
 from labrys.control.nemesis.cluster.members import CHANGE_TIMEOUT_S, removable, whole_nodes
 from labrys.control.nemesis.network.grudge import majority
 from labrys.control.nemesis.package import FaultPackage, Options, Outcome, Planned, deal, each
@@ -91,6 +92,8 @@ class Membership(FaultPackage):
         self._least = majority(len(env.nodes))
         """The fewest members that `shrink` and `leader` leave."""
         self._grows_by_steps = False
+        rejoins_empty = getattr(system, "rejoins_empty", False)  # Only a `ProcessSystem` says so.
+        self._rejoining = Rejoining(self, system) if rejoins_empty else None
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the mode and the candidates."""
@@ -121,11 +124,14 @@ class Membership(FaultPackage):
         whole = whole_nodes(self.system, self.env.nodes)
         if mode == REPLACE:
             whole -= {*wanted}  # it is killed before it is removed
-        least = self._least if mode == SHRINK else 1
+        # A single member could not even agree to add a second one that has not started yet.
+        least = self._least if mode == SHRINK or self._rejoining else 1
         chosen = removable(members, whole, wanted, least=least)
         settled |= {"members": list(members), "nodes": list(chosen)}
-        if mode == REPLACE:
+        if mode == REPLACE or self._rejoining:
             settled["forgets"] = True
+        if mode == LEADER and self._rejoining:
+            settled["or_later"] = list(members)  # The next leaders are not known yet.
         return Planned(chosen, settled)
 
     def _members(self) -> tuple[str, ...]:
@@ -155,20 +161,18 @@ class Membership(FaultPackage):
                 return self._remove(planned.targets)
 
     def _remove(self, nodes: Sequence[str]) -> Outcome:
+        """Remove nodes. That has an effect if any of them goes; some systems take only one."""
+        if self._rejoining:
+            self._rejoining.expect_exit(nodes)
+        members: tuple[str, ...] | None
         try:
-            members = self.system.change_members(CHANGE_TIMEOUT_S, remove=nodes)
+            members, done = self.system.change_members(CHANGE_TIMEOUT_S, remove=nodes), "removed"
         except ClusterError as error:
-            found = self.system.members()
-            return Outcome(
-                done=dict.fromkeys(nodes, f"not removed: {error}"),
-                observed={"members": found},
-                bit=found is not None and not {*nodes} & {*found},
-            )
-        return Outcome(
-            done=dict.fromkeys(nodes, "removed"),
-            observed={"members": members},
-            bit=not {*nodes} & {*members},
-        )
+            members, done = self.system.members(), f"not removed: {error}"
+        gone = [node for node in nodes if members is not None and node not in members]
+        errors = self._rejoining.empty(gone) if self._rejoining else {}
+        told = dict.fromkeys(nodes, done) | dict.fromkeys(gone, "removed")
+        return Outcome(told, {"members": members}, bool(gone), errors)
 
     def _remove_by_steps(self, next_nodes: Iterable[Sequence[str]]) -> Outcome:
         """Remove one after the other, until the cluster refuses or a step names no node."""
@@ -199,6 +203,8 @@ class Membership(FaultPackage):
         if not outcome.bit:
             _, start_errors = each(killed, self.start)
             return Outcome(outcome.done, outcome.observed, False, errors | start_errors)
+        if self._rejoining:
+            return Outcome(outcome.done, outcome.observed, True, errors | outcome.errors)
         emptied, more = each(killed, self.system.make_newcomer)
         return Outcome(
             done=dict.fromkeys(emptied, "killed, removed and emptied"),
@@ -218,6 +224,12 @@ class Membership(FaultPackage):
         return self._add_all(HEAL_TIMEOUT_S)
 
     def _add_all(self, timeout_s: float) -> Outcome:
+        if self._rejoining:
+            try:
+                admitted = self._rejoining.admit(self._undone_nodes, timeout_s)
+            except ClusterError as error:
+                return Outcome(errors={"cluster": str(error)})
+            return Outcome(done=dict.fromkeys(admitted, "is a member"))
         members = self.system.members()
         missing = [] if members is None else [n for n in self._undone_nodes if n not in members]
         # Other faults start only members, so a removed node may still be dead.
