@@ -13,6 +13,8 @@ _FROM_ARGUMENTS: Final = (TypeError, AttributeError, LookupError, OverflowError,
 """Correct code raises these when it is called with the wrong arguments."""
 _STAND_INS: Final = ("labrys.control.sim.own.guest", "labrys.control._transcript.socket_tap")
 """These modules replace parts of the standard library, and raise its errors on purpose."""
+PROMISING: Final = "labrys.control.systems.builtin._etcd."
+"""The assertions in these modules state what a database promises, as those of a user's file do."""
 
 
 def is_own_error(error: BaseException) -> bool:
@@ -22,8 +24,11 @@ def is_own_error(error: BaseException) -> bool:
     is_builtin = type(error).__module__ == "builtins" and isinstance(error, Exception)
     if not is_builtin or isinstance(error, _FROM_OUTSIDE):
         return False
-    owned = [_is_own(frame) for frame, _ in _frames(error)]
+    frames = [frame for frame, _ in _frames(error)]
+    owned = [*map(_is_own, frames)]
     if not owned or not owned[-1]:
+        return False
+    if isinstance(error, AssertionError) and _module(frames[-1]).startswith(PROMISING):
         return False
     return all(owned) or not isinstance(error, _FROM_ARGUMENTS)
 

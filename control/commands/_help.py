@@ -40,8 +40,8 @@ ADVANCED: Final = "fault-timing faults-at-once pivots moves preempt-every stall-
 _OF_A_TEST: Final = {
     "System under test": "system system-option bug nodes node-count roles env hosts",
     "Containers": "compose services ports without attach",
-    "Workload": "workload option time-limit rate concurrency op-timeout follow-leader operations "
-    "preload topology key-count max-txn-length max-writes-per-key",
+    "Workload": "workload option time-limit rate concurrency op-timeout patient-timeout "
+    "follow-leader operations preload topology key-count max-txn-length max-writes-per-key",
     "Faults": "faults nemesis-interval fault-interval fault-quiet fault-rounds fault-plan "
     "latency latency-dist",
     "Checking": "availability progress-within consistency-models max-messages-per-op "

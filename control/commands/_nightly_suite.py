@@ -1,5 +1,6 @@
 """The suite that the job of `labrys new --ci` runs."""
 
+import math
 from collections.abc import Iterator, Mapping, Sequence
 from copy import deepcopy
 from pathlib import Path
@@ -11,6 +12,7 @@ from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import possible
 from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec._scenario.timing import patient_timeout_s
 from labrys.control.spec.spec import Spec, resolve
 from labrys.control.systems.file_names import is_file
 from labrys.control.systems.registry import SIMULATED, workloads_for
@@ -67,7 +69,10 @@ def text(tested: Mapping[str, Any], defaults: Mapping[str, Any]) -> str:
     nodes = {} if spec.roles else {"nodes": spec.nodes}
     fixed = nodes if scenario.system.only_nodes else {}
     implied = {"env": "docker", **nodes} if starts_containers else fixed
-    own = {**implied, "time_limit": _TIME_LIMIT_S}
+    own: dict[str, Any] = {**implied, "time_limit": _TIME_LIMIT_S}
+    patient_s = math.ceil(patient_timeout_s(spec))
+    if "op_timeout" not in given and suits("patient_timeout", patient_s):
+        own["patient_timeout"] = patient_s
     test = {**tested, **{field: value for field, value in own.items() if field not in given}}
     parts: dict[str, Any] = {"test": test, "matrix": matrix or {"workload": [fields["workload"]]}}
     # On real nodes a power failure needs FUSE, which a CI runner may lack.

@@ -43,6 +43,8 @@ _TODOS: Final = {
 }
 _OFFERS: Final = """\
     offers = frozenset({{"get", "put", "cas"}})  # the operations of {name}Client
+    # A short test never reaches the usual limits for snapshots and logs. Lower them in the
+    # containers, or let hunts draw them with `swarm_options`; see `labrys docs own-system`.
 """
 _ETCD_ADVICE: Final = "`labrys docs containers` says what happens to the containers."
 _SYSTEM: Final = '''\

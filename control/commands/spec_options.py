@@ -193,6 +193,13 @@ _OPTIONS: Final = (
         help="Time limit for one operation, in seconds.  [default: 2]",
     ),
     click.option(
+        "--patient-timeout",
+        type=float,
+        metavar="S",
+        help="A longer time limit for every third client of each node, so that some requests "
+        "outlast a fault while the other clients keep up the load.",
+    ),
+    click.option(
         "--progress-within",
         type=float,
         metavar="S",

@@ -15,7 +15,7 @@ from labrys.control.errors import UsageError
 from labrys.control.nemesis._routine.age import UNTIL_TIMER
 from labrys.control.nemesis._targeting.target_words import roles_of
 from labrys.control.nemesis._timing import events
-from labrys.control.nemesis._timing.background import BACKGROUND
+from labrys.control.nemesis._timing.background import BACKGROUND, COMMAND
 from labrys.control.nemesis._timing.waiting import WaitingFault
 from labrys.control.nemesis.network.answers import _CUT, _FIELDS_OF_CUT, Answers, _asks_for_cut
 from labrys.control.nemesis.package import FaultPackage
@@ -35,7 +35,7 @@ _OF_DISKS: Final = ("expire_s", "names", "lie", "writeback_ms")
 """The options of `power` that set up the disks for the whole run."""
 _OPTIONAL: Final = frozenset(
     {"role", "also", "towards", "others", "flush_set_up", *_OF_DISKS, "move", READ_ONLY}
-    | {BACKGROUND, events.DURING, events.DELAY, UNTIL_TIMER, "steps_max"}
+    | {BACKGROUND, COMMAND, events.DURING, events.DELAY, UNTIL_TIMER, "steps_max"}
 )
 """The fields that a plan has only for some words of its options, or as a part of a move or an
 episode."""
@@ -80,6 +80,11 @@ def check_plan(faults: Sequence[PlannedFault], time_limit_s: float) -> None:
             raise UsageError(f"{where}: set either `options` or `plan`, not both")
         if events.is_in_first_start(fault.plan) and fault.kind != "kill":
             raise UsageError(f"{where}: only a kill can interrupt the first start")
+        if "every_writes" in fault.options:
+            raise UsageError(
+                f"{where}: every_writes: a listed fault happens once, at its time; remove this "
+                "option, or use --faults"
+            )
         if "first_start" in fault.options:
             raise UsageError(
                 f"{where}: first_start: a listed fault cannot have this option; give it a `plan` "

@@ -1,6 +1,7 @@
 """Faults of a user's own, from the file of the system; see `labrys.control.systems.own_fault`."""
 
-from collections.abc import Mapping
+import threading
+from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
 import msgspec
@@ -12,7 +13,7 @@ from labrys.control.environments.base import Environment
 from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import _note_fault
 from labrys.control.errors import ClusterError, UsageError
-from labrys.control.nemesis._timing.background import BACKGROUND
+from labrys.control.nemesis._timing.background import BACKGROUND, COMMAND
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
 from labrys.control.nemesis.package import FaultPackage, Outcome, Planned, each
 from labrys.control.systems._programs.fault_limits import READ_ONLY, FaultInContainers
@@ -27,6 +28,22 @@ class _OwnOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_only
     read_only: bool = False
     """Whether everything outside the run is read-only for the fault. Only the simulator can enforce
     this. A hunt sets it for the faults that you did not name."""
+    every_writes: int | None = None
+    """Send the fault after every N acknowledged writes, whichever other faults are active, instead
+    of giving it turns in the schedule. A hunt sets this for maintenance commands."""
+
+    def check(self, nodes: Sequence[str] | None) -> None:
+        """Raise UsageError for options that contradict `every_writes`."""
+        super().check(nodes)
+        if self.every_writes is None:
+            return
+        if self.every_writes < 1:
+            raise UsageError(f"every_writes: must be at least 1, not {self.every_writes}")
+        if self.interval_s or self.hold_s or self.weight != 1:
+            raise UsageError(
+                "every_writes: such a fault follows the writes, and ends when its apply returns; "
+                "remove interval_s, hold_s and weight"
+            )
 
 
 class OwnFault(AimedFault):
@@ -45,9 +62,13 @@ class OwnFault(AimedFault):
         """Raises UsageError if the fault has to be read-only, but cannot be confined here."""
         super().__init__(env, system, options)
         self._is_read_only = isinstance(options, _OwnOptions) and options.read_only
+        self._every_writes = options.every_writes if isinstance(options, _OwnOptions) else None
         self._fault = self._caller(system)
         self._applied: set[str] = set()
         self._targets: tuple[str, ...] = ()
+        self._targets_lock = threading.Lock()
+        """Commands on several nodes run at once."""
+        self._before_command: dict[str, State] = {}
         self._stopped: set[str] = set()
         self._paused: set[str] = set()
         self._can_undo = False
@@ -76,32 +97,40 @@ class OwnFault(AimedFault):
     def apply(self, planned: Planned) -> Outcome:
         """Call `apply` for each target; databases that it stops stay down until the undo."""
 
+        is_command = bool(planned.plan.get(COMMAND))
+
         def inject(node: str) -> None:
             _note_fault(self.env, self.system.process_name, node, self._mark, is_in_force=True)
             was = self.system.state(node)
             try:
                 self._fault.apply(node)
             finally:
-                self._note_change(node, was)
+                if is_command:  # Its node may exit a moment later, so the undo looks at it.
+                    self._before_command[node] = was
+                else:
+                    self._note_change(node, was)
 
         if self._is_read_only and not self._can_undo:
             # If the undo needs more than the files of the run, the fault would never end.
             if errors := each(planned.targets, self._fault.undo)[1]:
                 return Outcome(errors=errors)
             self._can_undo = True
-        self._targets = tuple(dict.fromkeys([*self._targets, *planned.targets]))
+        with self._targets_lock:
+            self._targets = tuple(dict.fromkeys([*self._targets, *planned.targets]))
         done, errors = each(planned.targets, inject)
-        # A command in the background is meant to be interrupted, and then it fails.
-        self._applied.update(planned.targets if planned.plan.get(BACKGROUND) else done)
+        # An episode interrupts a fault on purpose, and then it fails.
+        is_interrupted = planned.plan.get(BACKGROUND) and not is_command
+        self._applied.update(planned.targets if is_interrupted else done)
         return Outcome(done=dict.fromkeys(done, "applied"), errors=errors)
 
-    def _note_change(self, node: str, was: State) -> None:
+    def _note_change(self, node: str, was: State, *, may_have_paused: bool = True) -> None:
         """Remember what labrys has to repair when the fault ends."""
         now = self.system.state(node)
         if now is State.DEAD and was is not now and not self.down.is_kept(node, self.kind):
             self.down.keep(node, self.kind)
             self._stopped.add(node)
-        elif now is State.STOPPED and was is not now and self.fault.undo is Fault.undo:
+        has_paused = now is State.STOPPED and was is not now and may_have_paused
+        if has_paused and self.fault.undo is Fault.undo:
             self._paused.add(node)
 
     def undo(self) -> Outcome:
@@ -111,6 +140,8 @@ class OwnFault(AimedFault):
         seen, blind = each(hit, self._evidence)
 
         def revert(node: str) -> None:
+            if (was := self._before_command.pop(node, None)) is not None:
+                self._note_change(node, was, may_have_paused=False)  # Other faults have gone on.
             if self._can_undo or not self._is_read_only:
                 self._fault.undo(node)
             if node in self._targets:
@@ -125,7 +156,8 @@ class OwnFault(AimedFault):
         done, errors = each(self._undone_nodes, revert)
         observed = {node: fact for node, fact in seen.items() if fact is not None}
         bit = bool(observed) if targets else None
-        self._targets = tuple(node for node in self._targets if node not in targets)
+        with self._targets_lock:
+            self._targets = tuple(node for node in self._targets if node not in targets)
         self._applied.difference_update(targets)
         return Outcome(dict.fromkeys(done, "undone"), observed, bit, blind | errors)
 

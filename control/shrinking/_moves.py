@@ -38,7 +38,7 @@ _PLAIN: Final = Move()
 _SMALL_CLUSTER: Final = 3
 _RARELY_NEEDED: Final = (
     *("until_sent", "until_heard", "linger", "pivot", "swap", "cut", "file_of", "during"),
-    *("settle", "slow_files", "hasty", "draw"),
+    *("settle", "commands_first", "slow_files", "hasty", "draw"),
 )
 
 _Moves = Iterator[Move]
@@ -86,6 +86,7 @@ class MoveSearch:
         self._end_at_failure()
         if len(self._moves) > _FEW_MOVES:
             self._shorten()
+        any(self._attempt(each, 1) for each in smaller._with_equal_clients(self.best.spec))
         while True:
             before = self.best
             self._guess()
@@ -150,9 +151,11 @@ class MoveSearch:
         ddmin(self._moves, lambda moves: bool(moves) and self._attempt_moves(moves))
 
     def _drop_conditions(self) -> None:
-        """Remove each kind of condition from all moves at once."""
+        """Remove each kind of condition or command from all moves at once."""
         for kind in sorted({each.kind for move in self._moves for each in move.under}):
             self._attempt_moves([_without_condition(move, kind) for move in self._moves])
+        for kind in sorted({kind for move in self._moves for kind in move.commands}):
+            self._attempt_moves([_without_command(move, kind) for move in self._moves])
 
     def _simplify(self, plainer: Callable[[Move], _Moves], tries: int | None = None) -> None:
         """Try each replacement that `plainer` offers for a move."""
@@ -251,12 +254,17 @@ def _without_condition(move: Move, kind: str) -> Move:
     return replace(move, under=tuple(each for each in move.under if each.kind != kind))
 
 
+def _without_command(move: Move, kind: str) -> Move:
+    return move.with_commands({*move.commands} - {kind})
+
+
 def _with_fewer_faults(move: Move) -> _Moves:
     if move.restart:
         yield replace(move, restart=None)
     if move.also:
         yield replace(move, also=None)
     yield from (_without_condition(move, each.kind) for each in move.under)
+    yield from (_without_command(move, kind) for kind in move.commands)
     if len(move.away) > 1:
         yield move.with_away(move.away[:1])
         yield move.with_away(move.away[1:])

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 from importlib import import_module
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from labrys.checkers.models.model import Model
 from labrys.control.choices import check_choice
@@ -15,7 +15,7 @@ from labrys.control.systems._programs.run_code import stand_ins
 from labrys.control.systems._roles.stack import classes_of, stacked
 from labrys.control.systems._stale_reads import asks_too_much
 from labrys.control.systems.file_names import is_file, short_name, split
-from labrys.control.systems.own_fault import Fault
+from labrys.control.systems.own_fault import Fault, name_of
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.workloads._promises.workload import PromiseWorkload
 from labrys.workloads._responses.choice import as_its_original
@@ -67,6 +67,27 @@ SYSTEMS: Final = _Systems(
     maelstrom="Maelstrom",
 )
 
+
+class _Operation(NamedTuple):
+    """How a built-in system is operated. A user's subclass may differ, and gets none of this."""
+
+    hunted_faults: tuple[str, ...] = ()
+    """The faults that a hunt injects although `all` leaves them out."""
+    runs_alone: bool = False
+    """Whether it is also operated with a single member."""
+    package: str | None = None
+    """Its modules `commands` and `workload` define what a user's system file would."""
+
+    def defined(self, module: str, name: str) -> tuple[Any, ...]:
+        """Return a list from one of these modules."""
+        return getattr(import_module(f"{self.package}.{module}"), name) if self.package else ()
+
+
+_OPERATIONS: Final = {
+    "etcd": _Operation(("membership",), True, "labrys.control.systems.builtin._etcd"),
+    "nats": _Operation(("membership",)),
+}
+
 _ON_OWN_SOCKETS: Final = frozenset(
     {"consul", "dqlite", "etcd", "goraft", "mongodb", "nats", "pysyncobj", "raftkv"}
     | {"redis", "valkey"}
@@ -90,6 +111,11 @@ def find_system(name: str) -> type[ProcessSystem]:
         raise UsageError(f"--system {name}: your own system has to be a Python file: PATH.py")
     check_choice("system", name, SYSTEMS, where="--system", list_all=True)
     return SYSTEMS[name]
+
+
+def _operation_of(system: str) -> _Operation:
+    """Return how the system of that name is operated."""
+    return _OPERATIONS.get(system, _Operation())
 
 
 def _clients_may_block(system: str, workload: Workload[Any]) -> bool:
@@ -161,7 +187,10 @@ def workloads_for(system: str) -> Mapping[str, Workload[Any]]:
 
     Raises UsageError.
     """
-    own = own_file.load(split(system)[0]).workloads if is_file(system) else {}
+    if not is_file(system):
+        added = _operation_of(system).defined("workload", "WORKLOADS")
+        return WORKLOADS | {each.name: each for each in added}
+    own = own_file.load(split(system)[0]).workloads
     twice = [word for word in own if word in WORKLOADS]
     if twice:
         raise UsageError(
@@ -172,9 +201,9 @@ def workloads_for(system: str) -> Mapping[str, Workload[Any]]:
 
 
 def faults_in_file_of(system: str) -> Mapping[str, type[Fault]]:
-    """Return the faults in the system's own file by name. Raises UsageError."""
+    """Return the faults in the system's own file or package by name. Raises UsageError."""
     if not is_file(system):
-        return {}
+        return {name_of(each): each for each in _operation_of(system).defined("commands", "FAULTS")}
     return {**faults_of_host(find_system(system)), **own_file.load(split(system)[0]).faults}
 
 

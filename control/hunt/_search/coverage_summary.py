@@ -14,6 +14,7 @@ from labrys.control.nemesis._timing import conditions, events, moves
 from labrys.control.node_names import NO_ROLE
 from labrys.control.report.labels import one_line
 from labrys.control.sim._native import requirements
+from labrys.control.systems.file_names import is_file
 
 _NAMED_MAX: Final = 3
 _OUTCOMES: Final = {"ok": "ok", "fail": "refused or unanswered", "info": "with unknown outcome"}
@@ -31,6 +32,8 @@ _ACTIVITIES: Final = {
     events.TIMER: ("timers", "the job of a timer"),
 }
 """The title of each activity's line, and its words in a sentence."""
+_OF_SNAPSHOTS: Final = {events.TRANSFER, events.COMPACTION}
+_SWARM_LINE: Final = 'swarm_options = classmethod(lambda cls, with_limits: {"OPTION": (10, 100)})'
 
 
 class Gap(NamedTuple):
@@ -49,6 +52,7 @@ def lines(
         "strategies": ", ".join(f"{name} {n}" for name, n in _by_count(covered.strategies)),
         "faults": _faults(covered) or "none",
         "pairs": _pairs(covered, subject),
+        "traffic": "; ".join(_meetings(kind, covered, subject) for kind in covered.commands),
         "requests": _places({**covered.places, events.MAINTENANCE: files.maintenance}),
         **{
             _ACTIVITIES[activity][0]: _places({"": places})
@@ -129,14 +133,35 @@ def _hunt_gaps(covered: Covered, files: FileOperations, subject: Subject) -> Ite
         yield Gap("a power failure, disk error or crash at a file operation", "define data_dir")
     elif files.seeds and not (files.routine or files.maintenance or events.FILE in covered.places):
         yield Gap("a write to data_dir", "check that the program keeps its data there")
-    if subject.scenario.system._snapshot_logs and not covered.snapshots:
-        yield Gap("a snapshot", "run more seeds, or fill the store with --preload")
+    yield from _snapshot_gaps(covered, files, subject)
     if full.can_be_filled(subject) and not (full.fits(subject) or subject.spec.preload):
         yield Gap("a full store", "if it never drops data, set keeps_data_s = math.inf")
     if Has.SIMULATOR not in has:
         yield Gap("thread delays, faults aimed at calls, and hours passing", "use --env sim")
     elif subject.simulates_programs and not subject.has_threads:
         yield Gap("thread delays and graceful stops", str(requirements.obstacle()))
+
+
+def _snapshot_gaps(covered: Covered, files: FileOperations, subject: Subject) -> Iterator[Gap]:
+    """Yield what to change if no snapshot was seen. More seeds would not reach a high limit."""
+    system, options = subject.scenario.system, subject.swarm_options
+    has_seen = bool(covered.snapshots)
+    if not system._snapshot_logs:
+        if Has.PEERS not in subject.has or not is_file(subject.spec.system):
+            return
+        has_seen = bool(files.maintenance or covered.activities.keys() & _OF_SNAPSHOTS)
+    if has_seen:
+        return
+    what = "a snapshot" if system._snapshot_logs else "a snapshot that labrys could see"
+    if stated := sorted(options.keys() & subject.spec.system_options.keys()):
+        yield Gap(what, f"lower --system-option {stated[0]}, or leave it out")
+    elif not options and is_file(subject.spec.system):
+        yield Gap(what, f"if the store has a limit for that, add to its class: {_SWARM_LINE}")
+    elif options and system._snapshot_logs and not is_file(subject.spec.system):
+        name, values = next(iter(options.items()))
+        yield Gap(what, f"pass --system-option {name}={values[0]}")
+    elif options and Has.WATCHED_DISK in subject.has:
+        yield Gap(what, "lower the limits in swarm_options, to about 10 writes")
 
 
 def _confined_gaps(covered: Covered) -> Iterator[Gap]:
@@ -181,6 +206,15 @@ def _pairs(covered: Covered, subject: Subject | None) -> str:
     text = f"{len(pairs) - len(missed)} of {counted(len(pairs), 'pair')} of faults met"
     more = ", ..." * (len(missed) > _NAMED_MAX)
     return f"{text}; not yet: {', '.join(missed[:_NAMED_MAX])}{more}" if missed else text
+
+
+def _meetings(command: str, covered: Covered, subject: Subject | None) -> str:
+    """Say which faults a command among the writes has met, and which usual ones it has not."""
+    met = covered.commands[command]
+    text = f"{command} met {', '.join(f'{kind} {n}' for kind, n in _by_count(met)) or 'no fault'}"
+    allowed = subject.kinds() if subject else ()
+    missed = [kind for kind in moves.KINDS if kind in allowed and kind not in met]
+    return f"{text} (not yet: {', '.join(missed)})" if missed else text
 
 
 def _operations(covered: Covered) -> str:

@@ -1,7 +1,7 @@
 """What the seeds of a hunt have tested: strategies, faults, places and outcomes."""
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 import msgspec
@@ -9,6 +9,7 @@ import msgspec
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.run.stats import Stats
 from labrys.control.nemesis._timing import events
+from labrys.control.nemesis._timing.background import COMMAND
 from labrys.control.nemesis._timing.passed import name_of
 from labrys.control.node_names import role_of
 from labrys.control.systems._programs.fault_limits import READ_ONLY
@@ -49,6 +50,8 @@ class Covered(msgspec.Struct, frozen=True):
     """The kinds of faults that were in force together and both took effect, as `disk+power`."""
     snapshots: int = 0
     """The number of snapshots and compactions that the nodes have logged."""
+    commands: _Counts = {}
+    """By command and kind of fault: how many of the commands among the writes met such a fault."""
 
     @classmethod
     def of_run(
@@ -72,6 +75,7 @@ class Covered(msgspec.Struct, frozen=True):
             _activities(ledger),
             _pairs(ledger),
             exercised.get("snapshots") or 0,
+            _commands(ledger),
         )
 
     def plus(self, other: "Covered") -> "Covered":
@@ -90,6 +94,7 @@ class Covered(msgspec.Struct, frozen=True):
             _limited(_sum([self.activities, other.activities])),
             sorted({*self.pairs, *other.pairs}),
             self.snapshots + other.snapshots,
+            _sum([self.commands, other.commands]),
         )
 
 
@@ -113,18 +118,33 @@ def pair_name(first: str, second: str) -> str:
 
 
 def _pairs(ledger: Sequence[FaultEvent]) -> list[str]:
-    """Go by the order of the ledger, because a crash and its undo can have the same time."""
+    return sorted({pair_name(older.kind, newer.kind) for older, newer in _meetings(ledger)})
+
+
+def _commands(ledger: Sequence[FaultEvent]) -> _Counts:
+    met = {
+        (command.id, command.kind, fault.kind)
+        for pair in _meetings(ledger)
+        for command, fault in (pair, pair[::-1])
+        if command.plan.get(COMMAND) and not fault.plan.get(COMMAND)
+    }
+    sent: _Counts = {event.kind: {} for event in ledger if event.plan.get(COMMAND)}
+    return _sum([sent, *({command: {fault: 1}} for _, command, fault in met)])
+
+
+def _meetings(ledger: Sequence[FaultEvent]) -> Iterator[tuple[FaultEvent, FaultEvent]]:
+    """Yield the faults of different kinds that were active together, and both took effect.
+
+    Go by the order of the ledger, because a crash and its undo can have the same time.
+    """
     effective = {event.id for event in ledger if event.bit}
-    in_force: dict[int, str] = {}
-    found = set[str]()
+    active: dict[int, FaultEvent] = {}
     for event in ledger:
         if event.stage is FaultStage.UNDONE:
-            in_force.pop(event.id, None)
+            active.pop(event.id, None)
         elif event.stage is FaultStage.PLANNED and event.id in effective:
-            others = {*in_force.values()} - {event.kind}
-            found |= {pair_name(event.kind, kind) for kind in others}
-            in_force[event.id] = event.kind
-    return sorted(found)
+            yield from ((older, event) for older in active.values() if older.kind != event.kind)
+            active[event.id] = event
 
 
 def _places(ledger: Sequence[FaultEvent]) -> _Counts:

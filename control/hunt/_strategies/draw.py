@@ -12,6 +12,7 @@ from labrys.control.hunt._search import stated_promises
 from labrys.control.hunt._strategies.subject import Subject
 from labrys.control.nemesis.package import deal
 from labrys.control.run._experiments.variations import RACING_THREADS
+from labrys.control.spec._scenario.timing import patient_timeout_s
 from labrys.control.spec.spec import stream
 from labrys.control.systems.aim import Aim
 from labrys.workloads._promises.workload import PromiseWorkload
@@ -37,6 +38,8 @@ WORKLOAD_OPTIONS: Final[Choices] = {
 """The options of workloads that are drawn, unless a strategy has values of its own."""
 NOT_TO_CLIENTS: Final = {"to_clients": False}
 """The clients are part of the test, and need not cope with responses that arrive in pieces."""
+_PRODUCTION_EVERY: Final = 5
+"""The interval between the seeds that keep all default settings of the system."""
 _OF_EXTRAS: Final[Mapping[str, Fields]] = {"age": {"steps_max": 100}, "fragment": NOT_TO_CLIENTS}
 _ATTEMPTS_IN_TURN: Final = 20
 """After this many rejected draws, dealt values are drawn at random, since they may be the cause."""
@@ -86,6 +89,17 @@ class Draw:
         """Return the fields that delay threads where they synchronize, if that is possible."""
         return {**self.deal("threads", _SCHEDULES)} if self.subject.has_threads else {}
 
+    def patient_clients(self, fields: Fields) -> Fields:
+        """Return the field that lets some clients outwait the faults, unless the user set a limit.
+
+        A client that hangs up never sees what a server does with its request after the fault.
+        """
+        serving = len(self.subject.scenario.client_nodes) if self.spec.roles else fields["nodes"]
+        is_free = self.subject.asked_for.isdisjoint(("op_timeout", "patient_timeout"))
+        if not is_free or fields["concurrency"] <= serving:
+            return {}
+        return {"patient_timeout": patient_timeout_s(self.spec)}
+
     def fields(self, drawn: Mapping[str, Any]) -> Fields:
         """Return all fields of the test, with the drawn values for those that are not given."""
         asked_for = self.subject.asked_for
@@ -118,7 +132,7 @@ class Draw:
         aimed = (
             {name: n for name, n in aim.workload_options.items() if name in known} if aim else {}
         )
-        settings = self._chosen(system.swarm_options(with_limits=True) if varies_system else {})
+        settings = self._settings() if varies_system else {}
         of_system = {**settings, **(aim.options if aim else {}), **spec.system_options}
         options["level"] = stated_promises.levels(system, scenario.workload)
         if accepted is TransactionOptions:
@@ -127,6 +141,16 @@ class Draw:
             "workload_options": self._chosen(options) | aimed | spec.workload_options,
             "system_options": of_system,
         }
+
+    def _settings(self) -> Fields:
+        """Return options of the system. The first seed lowers all limits, and some seeds none."""
+        system, among = self.subject.scenario.system, self.subject.swarm_options
+        if system.aims() or system._speaks_lines:  # Aims lower the limits that they need.
+            return self._chosen(among)
+        if self.is_first:
+            lowered = {name: [it for it in its if it is not None] for name, its in among.items()}
+            return {name: its[0] for name, its in lowered.items() if its}
+        return self._chosen(among) if self._seed % _PRODUCTION_EVERY else {}
 
     def _chosen(self, among: Choices) -> Fields:
         chosen = {name: self.rng(name).choice(values) for name, values in among.items()}

@@ -1,7 +1,7 @@
 """The strategies `moves` and `crashes`, which play moves; see `nemesis._timing.moves`.
 
 Moves spend little CPU time on each fault, so a simulated cluster gets more of them than of anything
-else. But their clients ask little and give up early, so they miss bugs in retries and leases.
+else. But their clients ask little, so they miss some bugs in retries and leases.
 """
 
 import math
@@ -13,6 +13,7 @@ from labrys.control.hunt._strategies.subject import ROUTINE, Has, Subject
 from labrys.control.nemesis._timing import moves
 from labrys.control.nemesis.nemesis import _KINDS
 from labrys.control.nemesis.package import deal
+from labrys.control.systems.registry import _operation_of
 
 _APPEND: Final = {"append": 300}
 """How much more often than others. A lost write shows only if no other overwrites it."""
@@ -25,6 +26,9 @@ _MOVES: Final = {3: 48, 5: 20}
 _CRASHES: Final = (moves.KILL, moves.POWER)
 _ROUTINE_EVERY: Final = 11
 """The interval between a cluster's turns with routine events, which double the cost of a seed."""
+_PATIENT_EVERY: Final = 3
+"""The interval between the turns with patient clients. Most moves are over within `op_timeout`,
+and clients that retry until their time is up cost CPU time."""
 _PLAIN_TURNS: Final = 3
 _WITH_OTHERS: Final = 0.7
 """After the plain turns of a single server: how often other kinds of faults take part."""
@@ -61,6 +65,12 @@ def can_crash(subject: Subject) -> bool:
     return fits(subject) and not {*_CRASHES}.isdisjoint(subject.kinds())
 
 
+def can_be_alone(subject: Subject) -> bool:
+    """Whether they can do so in a cluster that is also operated with a single member."""
+    runs_alone = _operation_of(subject.spec.system).runs_alone
+    return runs_alone and not subject.fixed_nodes and can_crash(subject)
+
+
 def workloads(turn: int) -> Mapping[str, int]:
     """See `Strategy`."""
     return {} if turn >= _ANY_WORKLOAD_FROM[turn % len(_NODES)] else _APPEND
@@ -86,6 +96,11 @@ def crashes(seed: Draw) -> Fields:
     return with_moves(seed, _CRASHES, _others(seed, seed.subject.failures(nodes)), nodes, {})
 
 
+def alone(seed: Draw) -> Fields:
+    """Return the same for a single member, whose mistakes no peer can hide."""
+    return with_moves(seed, _CRASHES, (), 1, {})
+
+
 def with_moves(
     seed: Draw, placed: Sequence[str], others: Sequence[str], nodes: int, options: Choices
 ) -> Fields:
@@ -104,6 +119,8 @@ def with_moves(
             "time_limit": _TIME_LIMIT_S,
         }
     )
+    if seed.turn % _PATIENT_EVERY == _PATIENT_EVERY - 1:
+        fields |= seed.patient_clients(fields)
     if not isinstance(spec.moves, list):
         faults: dict[str, Fields] = {k: {} for k in subject.failures(nodes) if k in placed}
         fields |= seed.faults(faults | {kind: seed.extra(kind) for kind in others})

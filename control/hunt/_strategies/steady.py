@@ -63,6 +63,8 @@ def draw(seed: Draw, sizes: Mapping[str, Any] = {}) -> Fields:
     if Has.QUICK_ANSWERS in subject.has:
         drawn["follow_leader"] = rng("follow").random() < _FOLLOWING
     fields = seed.fields({**drawn, **sizes})
+    if not subject.scenario.system.aims():  # Its invariants need no response to see a bug.
+        fields |= seed.patient_clients(fields)
     if "fault_quiet" not in kept:
         fields["fault_quiet"] = round(fields["fault_interval"] * rng("quiet").uniform(*QUIET), 2)
     aim = _aim(seed, fields["nodes"], kept)

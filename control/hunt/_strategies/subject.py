@@ -17,13 +17,15 @@ from labrys.control.sim._native import requirements
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec._scenario.timing import APPLICATION, CLUSTER, is_under_load
 from labrys.control.spec.spec import Spec, _native_fields
-from labrys.control.systems._hosting.system import KillProcess, host_of
-from labrys.control.systems._programs.fault_limits import acts_on_machines
+from labrys.control.systems._hosting.system import host_of
+from labrys.control.systems._limits import HasLimits
+from labrys.control.systems._programs.fault_limits import acts_on_machines, conflict_of, is_command
 from labrys.control.systems._programs.start_command import starts_python
 from labrys.control.systems._roles.stack import Stack, classes_of, dependencies_of
 from labrys.control.systems.base import KeepsData
 from labrys.control.systems.file_names import is_file
-from labrys.control.systems.registry import faults_in_file_of
+from labrys.control.systems.process_system import Option
+from labrys.control.systems.registry import _operation_of, faults_in_file_of
 from labrys.workloads._promises.workload import PromiseWorkload
 from labrys.workloads.read_write import READ_WRITE
 from labrys.workloads.register import REGISTER
@@ -123,6 +125,29 @@ class Subject:
             Has.SINGLE_DISK: is_watched and with_data - replicated,
         }
         return Has(sum(fact.value for fact, is_true in facts.items() if is_true))
+
+    @cached_property
+    def swarm_options(self) -> Mapping[str, tuple[Option, ...]]:
+        """The values for each option of the system, without those that its version lacks."""
+        spec, options = self.spec, self.scenario.system.swarm_options(with_limits=True)
+        system = next(iter(classes_of(self.scenario.system).values()), self.scenario.system)
+        if not issubclass(system, HasLimits):
+            return options
+        if spec.services:  # The containers have their own commands.
+            options = {name: options[name] for name in options if name not in system._limits}
+        given = {**system.option_defaults, **spec.system_options}
+        return {name: options[name] for name in options if system._has_limit(name, spec.env, given)}
+
+    @cached_property
+    def commands(self) -> list[str]:
+        """The allowed faults of a cluster's own that can go out among the writes.
+
+        Such a fault leaves nothing to undo, and stops no node. The user's options decide otherwise.
+        """
+        faults, system = faults_in_file_of(self.spec.system), self.scenario.system
+        allowed = [kind for kind in self.kinds() if kind not in self.fault_options]
+        own = [kind for kind in allowed if kind in faults and Has.PEERS in self.has]
+        return [kind for kind in own if is_command(faults[kind], system)]
 
     def spared(self, kind: str) -> frozenset[str]:
         """Return the roles that a kind of fault has to leave alone."""
@@ -239,6 +264,10 @@ class Subject:
         if spec.fault_kinds or "faults" in self.asked_for:
             return [*spec.fault_kinds]
         kinds = possible(wanted_kinds(spec), SIM.env, spec.system, self.scenario.deployed_system)[0]
+        if not spec.services and self.nodes >= pivots.NODES_MIN:
+            kinds += _operation_of(spec.system).hunted_faults
+        faults, workload = faults_in_file_of(spec.system), self.scenario.workload
+        kinds = [kind for kind in kinds if not conflict_of(faults.get(kind), workload.needs)]
         if RESTART in kinds and self.simulates_programs and not self.has_threads:
             kinds.remove(RESTART)  # only the native kernel delivers signals
         return kinds
@@ -277,7 +306,7 @@ def users_kinds(spec: Spec) -> list[str]:
     return [
         kind
         for kind, package in packages_for(spec.system).items()
-        if issubclass(package, OwnFault) and package.fault is not KillProcess
+        if issubclass(package, OwnFault) and not package.fault.__module__.startswith("labrys.")
     ]
 
 

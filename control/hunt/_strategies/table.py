@@ -74,6 +74,7 @@ _NOT_FULL: Final = (*_OWN_TIMING, APPLICATION, "fault_plan", "fault_rounds", "op
 
 MOVES: Final = Strategy("moves", moves.draw, moves.fits, _NOT_MOVES, moves.workloads)
 CRASHES: Final = Strategy("crashes", moves.crashes, moves.can_crash, _NOT_MOVES, moves.workloads)
+ALONE: Final = Strategy(CRASHES.name, moves.alone, moves.can_be_alone, _NOT_MOVES, moves.workloads)
 PAIRS: Final = Strategy("pairs", pairs.with_moves, pairs.fits_moves, _NOT_MOVES, pairs.workloads)
 REAL_PAIRS: Final = Strategy(
     PAIRS.name, pairs.with_pivots, pairs.fits_pivots, _NOT_ROUNDS, pairs.workloads
@@ -101,6 +102,7 @@ _PROTOCOL: Final = (
     Row(REAL_PAIRS, _QUICK | Has.PEERS, unless=Has.STEPS),
     Row(STEADY, Has.AIMS),
     Row(ROUNDS, _QUICK | _CLUSTER),
+    Row(ALONE, Has.STEPS),
     Row(MOVES, _QUICK | Has.STEPS | _CLUSTER),
 )
 """Most bugs of a replicated store are in its protocol, so these seeds come up again and again."""

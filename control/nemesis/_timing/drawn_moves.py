@@ -6,6 +6,7 @@ episodes, each with one theme, which begin and end with a cluster that has just 
 themes here only isolate and crash nodes, and `condition_episodes` adds the other kinds of faults.
 """
 
+import math
 import random
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import islice
@@ -35,6 +36,9 @@ from labrys.control.nemesis._timing.moves import (
 )
 
 _EXTRA_WRITES: Final = 8
+_COMMAND_SHARES: Final = (0.35, 0.7)
+"""How often a short and a long move send a command. The more kinds, the rarer each of them."""
+_COMMANDS_FIRST: Final = 0.3
 _PLAIN_EPISODES: Final = 2
 """How many episodes without a condition come between those of failures that can meet."""
 
@@ -58,6 +62,18 @@ def drawn_moves(
     under = ConditionEpisodes(dice, others, limited)
     ending = [*under.ending()][: count // 2]
     return [*islice(_endless(dice, _Themes(dice), under), count - len(ending)), *ending]
+
+
+def with_commands(moves: Sequence[Move], kinds: Sequence[str], rng: random.Random) -> list[Move]:
+    """Return the moves with these commands in some of them, and in most of the long ones."""
+
+    def changed(move: Move) -> Move:
+        share = _COMMAND_SHARES[move.writes >= BACKLOG] / math.sqrt(len(kinds))
+        commands = tuple(kind for kind in kinds if rng.random() < share)
+        is_first = bool(commands) and rng.random() < _COMMANDS_FIRST
+        return replace(move, commands=commands, commands_first=is_first)
+
+    return [changed(move) if kinds else move for move in moves]
 
 
 def move_with(kind: str | None, draw: int) -> Move:

@@ -92,6 +92,12 @@ class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True
     """Whether the majority has to answer a read before it gets a write."""
     writes: int = 1
     """How many writes the majority has to acknowledge."""
+    commands: tuple[str, ...] = ()
+    """Faults of the system's own that are sent after the first of these writes, and after every
+    tenth one from then on. The move waits for them, so `until_file` can interrupt them."""
+    commands_first: bool = False
+    """Whether they are sent as soon as the move begins instead, during its election or catch-up.
+    The move does not wait for them then."""
     write_away: bool = False
     """Whether the clients then try to write to the minority, for as long as an election takes."""
     read_last: bool = False
@@ -139,6 +145,13 @@ class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True
         """Return the move without its early end at a file operation."""
         return replace(self, until_file=None, file_of=None, during=None, crash=None)
 
+    def with_commands(self, kinds: Collection[str]) -> "Move":
+        """Return the move with only those of its commands that are of these kinds."""
+        commands = tuple(kind for kind in self.commands if kind in kinds)
+        return replace(
+            self, commands=commands, commands_first=self.commands_first and bool(commands)
+        )
+
     def with_away(self, kinds: Sequence[str]) -> "Move":
         """Return the move with other faults on its minority, without what then has no effect."""
         cut = self.cut if PARTITION in kinds else COMPLETE
@@ -155,7 +168,7 @@ class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True
         """The kinds of faults that it certainly needs."""
         crashes = {kind_of(how) for how in (self.restart, self.crash) if how}
         others = {self.also, *(condition.kind for condition in self.under)}
-        return {*self.away, *crashes, *filter(None, others)}
+        return {*self.away, *crashes, *self.commands, *filter(None, others)}
 
 
 def mark_of(number: int, move: Move) -> Op:
@@ -237,6 +250,8 @@ def _check_move(move: Move, kinds: Collection[str], *, has_minority: bool) -> No
         raise UsageError("cut: has no effect without a partition; add `away: [partition]`")
     if move.write_away and not move.away:
         raise UsageError("write_away: has no effect without a minority; add `away: [partition]`")
+    if move.commands_first and not move.commands:
+        raise UsageError("commands_first: has no effect without a command; add `commands`")
     if move.linger and not (move.until_sent or move.until_heard):
         raise UsageError("linger: has no effect without a step; add `until_sent` or `until_heard`")
     if (move.file_of or move.during or move.crash) and not move.until_file:
@@ -254,6 +269,7 @@ def _check_move(move: Move, kinds: Collection[str], *, has_minority: bool) -> No
 
 def _check_conditions(move: Move) -> None:
     named = [("under", each.kind) for each in move.under] + [("also", move.also)] * bool(move.also)
+    named += [("commands", kind) for kind in move.commands]
     for place, (field, kind) in enumerate(named):
         if kind in KINDS:
             raise UsageError(

@@ -6,7 +6,7 @@ from typing import Any, Protocol
 
 from labrys.checkers.op import Op
 from labrys.control.clients.guarded import GuardedClient
-from labrys.control.clients.interpreter import Interpreter, _Flag
+from labrys.control.clients.interpreter import Interpreter, _Flag, _Patient
 from labrys.control.clients.worker import Crew
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import stream
@@ -16,6 +16,7 @@ from labrys.control.systems.file_names import is_file
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.workloads import run_keys
 from labrys.workloads.client import Client
+from labrys.workloads.generator.context import mask_of
 from labrys.workloads.registry import WORKLOADS
 
 
@@ -123,7 +124,7 @@ class _CountingClient(GuardedClient):
 
 def interpreter_for(
     scenario: Scenario,
-    clients: Callable[[str], Client],
+    clients: Callable[..., Client],
     margin_s: float,
     *,
     clock_ns: Callable[[], int],
@@ -136,8 +137,14 @@ def interpreter_for(
     is_held: Callable[[], bool] = bool,
     flush: Callable[[], None] | None = None,
 ) -> Interpreter:
-    """Return an interpreter that gives up on an operation `margin_s` after its limit."""
-    spec = scenario.spec
+    """Return an interpreter that gives up on an operation `margin_s` after its limit.
+
+    `clients` takes a node, and for a patient client also the keyword `timeout_s`.
+    """
+    spec, patient = scenario.spec, None
+    if (patient_s := spec.patient_timeout) is not None:
+        workers = mask_of(scenario.patient_workers)
+        patient = _Patient(workers, partial(clients, timeout_s=patient_s), patient_s + margin_s)
     return Interpreter(
         clients=clients,
         nodes=scenario.client_nodes,
@@ -154,4 +161,5 @@ def interpreter_for(
         sleep=sleep,
         _is_held=is_held,
         _flush=flush,
+        _patient=patient,
     )

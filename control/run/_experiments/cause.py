@@ -138,7 +138,7 @@ def _listed(words: Sequence[str], conjunction: str) -> str:
 
 def _with_only(kinds: Collection[str], move: Move) -> Move:
     """Return a move without the faults of other kinds."""
-    move = move.with_away([kind for kind in move.away if kind in kinds])
+    move = move.with_away([kind for kind in move.away if kind in kinds]).with_commands(kinds)
     move = replace(move, under=tuple(each for each in move.under if each.kind in kinds))
     if move.also not in kinds:
         move = replace(move, also=None)

@@ -275,7 +275,8 @@ def control_of(test: Spec) -> Spec | None:
     """
     if test.fault_plan:
         return replace(test, fault_plan=[])
-    return None if test.regression else with_clients(replace(test, concurrency=1), 1)
+    alone = replace(test, concurrency=1, patient_timeout=None)
+    return None if test.regression else with_clients(alone, 1)
 
 
 def _file_pattern(place: str, *, is_loose: bool) -> str:

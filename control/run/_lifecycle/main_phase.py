@@ -7,6 +7,7 @@ from typing import Final
 from labrys.checkers.history import MAIN
 from labrys.control.clients.router import Router
 from labrys.control.judging._rules.remarks import Awaited
+from labrys.control.nemesis._timing import commands
 from labrys.control.nemesis._timing.owed import (
     Owed,
     Retries,
@@ -87,7 +88,8 @@ class MainPhase:
         self._recording.mark(MAIN)
         if isinstance(timing := self._scenario.timing, Moves):
             return self._play_moves(timing, look_now)
-        return self.interpreter.run(self._generator(), _router=self.router).nemesis_errors
+        played = self.interpreter.run(self._generator(), _router=self.router, _has_faults=True)
+        return played.nemesis_errors
 
     def play_until(self, paused: Paused, until_s: float) -> None:
         """Play for this long, and leave the rest in `paused`."""
@@ -128,6 +130,14 @@ class MainPhase:
 
     def _generator(self) -> Generator:
         """Return the ops of the clients and of the nemesis, until the time limit."""
+        scheduled = self._scheduled()
+        if not (kinds := commands.kinds_in(self._scenario.spec.faults)):
+            return scheduled
+        sender = self._deployment.nemesis._commands(kinds)
+        return commands.WithCommands.of(scheduled, sender, self._recording.is_write)
+
+    def _scheduled(self) -> Generator:
+        """Return the same without the commands that follow the writes."""
         scenario, spec = self._scenario, self._scenario.spec
         progress = Progress(
             self._recording.is_write,

@@ -11,6 +11,7 @@ import statistics
 from collections.abc import Callable, Sequence
 from typing import Final
 
+from labrys.control.nemesis._timing import commands
 from labrys.control.nemesis._timing.moves import Move
 from labrys.control.sim._moves.load import Load
 from labrys.control.sim._moves.watcher import EXCHANGE_LATENCIES, Watcher
@@ -62,12 +63,14 @@ class Asking:
         long_wait_ns: int,
         followers_refuse: bool,
         is_over: Callable[[], bool],
+        between_writes: Callable[[], None],
     ) -> None:
         """`start_ns` is how long the cluster took to start. It may fail over much more slowly, so
         `long_wait_ns` is the least time for that."""
         self._long_wait_ns = long_wait_ns
         self._world, self._load, self._watcher, self._news = world, load, watcher, news
         self._followers_refuse, self._is_over = followers_refuse, is_over
+        self._between_writes = between_writes
         self._start_ns = max(start_ns, _START_MIN_NS)
         self._outages_ns = [self._start_ns]
         """The times without service, of the moves that had to wait for a step or a poll."""
@@ -118,6 +121,12 @@ class Asking:
                 return
             self._news.wait(self._world.now_ns + self._exchange_ns)
 
+    def await_commands(self, are_running: Callable[[], bool], patience_ns: int) -> None:
+        """Ask nothing until the commands of a move have returned, or the move ends early."""
+        until_ns = self._world.now_ns + patience_ns
+        while are_running() and self._watcher.stop is None and self._world.now_ns < until_ns:
+            self._news.wait(min(until_ns, self._world.now_ns + commands.POLL_NS))
+
     def write_away(self, nodes: Sequence[str]) -> None:
         """Offer writes to nodes that are kept away, until they could have elected a leader."""
         load = self._load
@@ -152,6 +161,7 @@ class Asking:
         self._asked_ns = began_ns = served_ns = world.now_ns
         self._sent_ns = answers = 0
         while self._watcher.stop is None and not self._is_over():
+            self._between_writes()
             if answers < load.answers:
                 if not answers and self._asked_ns > began_ns and not load.is_slowed:
                     self._outages_ns.append(world.now_ns - began_ns)

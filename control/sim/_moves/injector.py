@@ -47,9 +47,15 @@ class Injector:
                 if kind in self.late and self._nemesis._active.of(kind):
                     self.in_force[kind] = True  # perhaps it needs a node that is away
 
+    def carry_out(self, op: Op) -> None:
+        """Begin or end a command, which never counts as `in_force`."""
+        package = self._nemesis._by_f[op.f]
+        move = {"move": self.move} if op.f == package.start_f else {}
+        self._invoke(package.kind, op.f, move | op.value, {})
+
     def background(self, kind: str) -> Background | None:
         """Return the active fault of this kind if it was started in the background."""
-        return self._nemesis._in_background.get(kind)
+        return self._nemesis._in_background.get((kind, 0))
 
     def _invoke(
         self, kind: str, f: str, plan: dict[str, Any] | None, at: Mapping[str, Any]

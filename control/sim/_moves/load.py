@@ -28,8 +28,9 @@ from labrys.workloads.generator.context import CLIENTS_MASK, Context, mask_of
 
 _HASTY_LATENCIES: Final = 50
 """The timeout of a hasty operation, in latencies. Otherwise clients retry for seconds."""
-_PATIENT_EVERY: Final = 3
-"""The interval between the workers of a node that have the usual timeout. The others are hasty."""
+_USUAL_EVERY: Final = 3
+"""The interval between the workers of a node that have the usual timeout. The others are hasty,
+unless they are patient."""
 _LATENCY_MIN_NS: Final = MS_NS
 _LATENCIES_KEPT: Final = 9
 _OFFERS_MAX: Final = 8
@@ -83,10 +84,14 @@ class Load:
         self._connections: dict[int, tuple[_Connection, int]] = {}
         """By worker: its connection, and the life of the node's process that it was made for."""
         self._moved: dict[int, str] = {}
-        workers = range(self._spec.concurrency)
-        self._hasty = {each for each in workers if each // len(self._nodes) % _PATIENT_EVERY}
+        self._patient = scenario.patient_workers
+        workers = {*range(self._spec.concurrency)} - self._patient
+        self._hasty = {each for each in workers if each // len(self._nodes) % _USUAL_EVERY}
         """The workers with a short timeout. If there are few, each changes it as needed."""
         self._flights: dict[int, _Flight] = {}
+        self._outwaiting: set[int] = set()
+        """The patient workers that have waited for longer than `op_timeout`. The moves go on as if
+        their operations had timed out."""
         self._latencies_ns: deque[int] = deque(maxlen=_LATENCIES_KEPT)
         self._move = 0
         self.context = wiring.context
@@ -125,7 +130,12 @@ class Load:
 
     @property
     def is_idle(self) -> bool:
-        """Whether no operation of any move is in flight."""
+        """Whether no operation of any move is in flight that the moves have to wait for."""
+        return len(self._flights) == len(self._outwaiting)
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether even the patient clients have no operation in flight."""
         return not self._flights
 
     @property
@@ -135,7 +145,8 @@ class Load:
 
     def is_busy(self, node: str) -> bool:
         """Whether an operation of any move is in flight at a node."""
-        return any(flight.op.node == node for flight in self._flights.values())
+        flights = self._flights.items()
+        return any(its.op.node == node for each, its in flights if each not in self._outwaiting)
 
     def send(self, node: str, *, is_write: bool, is_hasty: bool = False) -> bool:
         """Begin an operation at a node; return False if no worker or no operation is available."""
@@ -144,6 +155,7 @@ class Load:
         free = [worker for worker in own if worker not in self._flights]
         if not free:
             return False
+        free.sort(key=lambda each: (each in self._patient) == is_hasty)
         worker = next((each for each in free if (each in self._hasty) == is_hasty), free[0])
         self._move_to(worker, node)
         if self.has_few_workers and (worker in self._hasty) != is_hasty:
@@ -211,8 +223,11 @@ class Load:
         self._tell_begin(op)
         flight = self._flights[worker] = _Flight(op, self._move, is_write, not self.open[node])
         self.open[node] += 1
-        limit_s = self._spec.op_timeout + self._wiring.margin_s
+        limit_s = self._timeout_s(worker) + self._wiring.margin_s
         self._world.call_at(op.time + round(limit_s * SECOND_NS), self._expire, worker, flight)
+        if worker in self._patient:
+            due_ns = op.time + round(self._spec.op_timeout * SECOND_NS)
+            self._world.call_at(due_ns, self._go_on_without, worker, flight)
         self._world.spawn(partial(self._carry_out, worker, node, flight))
 
     def _carry_out(self, worker: int, node: str, flight: _Flight) -> None:
@@ -228,12 +243,22 @@ class Load:
 
     def _connection(self, worker: int, node: str) -> _Connection:
         def make() -> Client:
-            timeout_s = self._spec.op_timeout
+            timeout_s = self._timeout_s(worker)
             if worker in self._hasty and self._latencies_ns:
                 timeout_s = min(timeout_s, _HASTY_LATENCIES * self.latency_ns / SECOND_NS)
             return self._wiring.client(node, timeout_s=timeout_s)
 
         return _Connection(make, self._is_read, sleep=lambda seconds: None)
+
+    def _timeout_s(self, worker: int) -> float:
+        return (worker in self._patient and self._spec.patient_timeout) or self._spec.op_timeout
+
+    def _go_on_without(self, worker: int, flight: _Flight) -> None:
+        if self._flights.get(worker) is flight:
+            self._outwaiting.add(worker)
+            if flight.move == self._move:
+                self._count(flight, replace(flight.op, type=OpType.INFO))
+            self._wake()
 
     def _expire(self, worker: int, flight: _Flight) -> None:
         if self._flights.get(worker) is flight:
@@ -247,8 +272,9 @@ class Load:
         f = completion.f
         self._is_answered[f] = self._is_answered.get(f, False) or _is_answer(completion)
         self._oks += completion.type is OpType.OK
-        if flight.move == self._move:
+        if flight.move == self._move and worker not in self._outwaiting:
             self._count(flight, completion)
+        self._outwaiting.discard(worker)
         self._wake()
 
     def _count(self, flight: _Flight, completion: Op) -> None:

@@ -24,6 +24,7 @@ from labrys.control.nemesis._timing.waiting import WaitingFault
 from labrys.control.nemesis.nemesis import Nemesis
 from labrys.control.nemesis.network import grudge
 from labrys.control.sim._moves.asking import PATIENCE, Asking, News
+from labrys.control.sim._moves.commanding import Commanding
 from labrys.control.sim._moves.held import Held
 from labrys.control.sim._moves.injector import Injector
 from labrys.control.sim._moves.load import Load, Wiring
@@ -80,6 +81,8 @@ class Player:
         self._load = Load(scenario, world, self._env.machines, wiring, self._news.wake)
         self._watcher = Watcher(world, self._machines, self._news.wake, self._is_behind)
         self._env.network._observer = self._watcher
+        commands = nemesis._commands(scenario.spec.fault_kinds)
+        self._commanding = Commanding(world, self._faults, self._load, commands)
         self._asking = Asking(
             world,
             self._load,
@@ -89,6 +92,7 @@ class Player:
             long_wait_ns=round(dead_after_s * SECOND_NS),
             followers_refuse=scenario.system.followers_refuse,
             is_over=self._is_over,
+            between_writes=self._commanding.step,
         )
         self._until_ns = world.now_ns + round(scenario.spec.time_limit * SECOND_NS)
         self._majority = [*self._members]
@@ -125,7 +129,7 @@ class Player:
             self._record(replace(mark(PHASE, DEAD), time=self._world.now_ns))
         self._undo_all()
         self._watcher.end()
-        while not self._load.is_idle:
+        while not self._load.has_ended:
             self._news.wait()
         self._load.close()
         return Played(self._load.context, faults.errors)
@@ -177,6 +181,7 @@ class Player:
             if kind in move.away and kind not in faults.in_force:
                 self._strike(kind, self._minority)
         faults.at = {}
+        self._commanding.begin(move)
 
     def _pivot(self, move: Move, leader: str | None) -> str:
         removed = self._held.removed
@@ -247,6 +252,9 @@ class Player:
             if move.cut == moves.COMPLETE:
                 self._spared.update(self._minority)
                 self._has_failed_over |= is_without_leader
+        if move.commands and not move.commands_first:
+            are_running = partial(self._commanding.commands.is_running_on, self._majority)
+            asking.await_commands(are_running, round(self._scenario.spec.op_timeout * SECOND_NS))
         if (stop := self._watcher.stop) is not None:
             self._end_early(move, stop)
         else:
@@ -293,6 +301,7 @@ class Player:
         self._env.network._hurry()
         self._load.begin_move()
         self._watcher.begin(Move(), self._majority, self._load.latency_ns)
+        self._commanding.begin(Move())
         nodes, patience_ns = self._askable, self._asking.long_wait_ns
         is_serving = self._asking.until_written(Move(), nodes, first=nodes, patience_ns=patience_ns)
         if is_serving:  # A damaged node can be replaced only now that there is a leader again.
@@ -420,8 +429,8 @@ class Player:
     def _is_over(self) -> bool:
         if self._is_stopped() or self._load.is_exhausted or self._world.now_ns >= self._until_ns:
             return True
-        if self._faults.in_force.keys() - {*moves.AWAY}:  # such a fault may end a process
-            return False
+        if self._faults.in_force.keys() - {*moves.AWAY} or self._commanding.commands.is_active:
+            return False  # Such a fault may end a process.
         killed = self._minority if KILL in self._faults.in_force else ()
         return any(
             machine.process is None and node not in killed and not self._is_supervised(node)

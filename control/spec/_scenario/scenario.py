@@ -170,8 +170,10 @@ class Scenario:
     @cached_property
     def is_application(self) -> bool:
         """Whether the system is a service with operations or parts of its own, not a data store."""
-        if len(self.spec.roles) > 1 or isinstance(self.workload, PromiseWorkload):
+        if len(self.spec.roles) > 1:
             return True
+        if isinstance(self.workload, PromiseWorkload):
+            return not self.workload.marked.__module__.startswith("labrys.control.systems.builtin")
         is_own = WORKLOADS.get(self.workload.name) is not self.workload
         return is_own and self.spec.nodes == 1
 
@@ -188,6 +190,12 @@ class Scenario:
         return by_role(self.spec.node_names)[next(iter(classes_of(self.system)))]
 
     @cached_property
+    def patient_workers(self) -> frozenset[int]:
+        """The workers with `patient_timeout`: the second, fifth, eighth, ... of each node."""
+        workers = range(self.spec.concurrency if self.spec.patient_timeout else 0)
+        return frozenset(each for each in workers if each // len(self.client_nodes) % 3 == 1)
+
+    @cached_property
     def final_readers(self) -> int:
         """How many workers do the final reads. Most workers of moves are only there for bursts."""
         is_spare = self.spec.moves is not None and _is_stateless(self.workload)
@@ -198,9 +206,8 @@ class Scenario:
         """Return the settings for one new client, which is given up `margin_s` after its limit."""
         consistency = self.workload.consistency(self.options)
         has_session = self.workload.sessions(self.options)
-        return Access(
-            timeout_s or self.spec.op_timeout, consistency, has_session, _margin_s=margin_s
-        )
+        timeout_s, name = timeout_s or self.spec.op_timeout, self.workload.name
+        return Access(timeout_s, consistency, has_session, _margin_s=margin_s, workload=name)
 
     def system_on(self, env: Environment) -> ProcessSystem:
         """Construct the system on the nodes of an environment."""

@@ -20,7 +20,7 @@ _AFTER_SET_UP: Final = frozenset(
         "fault_quiet", "faults_at_once", "fault_rounds", "pivots", "moves", "fault_plan",
         "operations", "time_limit", "rate", "concurrency", "follow_leader", "op_timeout", "seed",
         "check_timeout", "check_memory", "regression", "progress_within", "availability",
-        "stall_every", "preload", "variation_faults",
+        "stall_every", "preload", "variation_faults", "patient_timeout",
     }
 )  # fmt: skip
 """The fields that matter only later, apart from what `facts_of` and the simulator derive."""

@@ -13,9 +13,9 @@ from labrys.control.choices import check_choice
 from labrys.control.environments._backends.table import backend_for, backend_of
 from labrys.control.errors import UsageError
 from labrys.control.nemesis._targeting.target_words import role_in, words_in
-from labrys.control.nemesis._timing import moves, pivots
+from labrys.control.nemesis._timing import commands, moves, pivots
 from labrys.control.nemesis._timing.application import ApplicationRounds
-from labrys.control.nemesis._timing.drawn_moves import drawn_moves
+from labrys.control.nemesis._timing.drawn_moves import drawn_moves, with_commands
 from labrys.control.nemesis._timing.events import MAINTENANCE, is_in_first_start
 from labrys.control.nemesis._timing.isolation_writes import IsolationWrites
 from labrys.control.nemesis._timing.maintenance import MaintenanceRounds
@@ -35,7 +35,7 @@ from labrys.control.node_names import by_role
 from labrys.control.systems._roles.stack import classes_of, without_data
 from labrys.control.systems.base import KeepsData
 from labrys.control.systems.file_names import short_name
-from labrys.control.systems.registry import find_system
+from labrys.control.systems.registry import faults_in_file_of, find_system
 from labrys.workloads import generator
 from labrys.workloads._exposure.load import load_of
 from labrys.workloads._promises.planner import Planning
@@ -57,6 +57,8 @@ NOT_WITH_MOVES: Final = (
     *(*CLUSTER_FIELDS, "fault_timing", "fault_rounds", "fault_plan", "rate"),
     *("progress_within", "availability"),
 )
+_OUTWAITED_S: Final = 10.0
+"""How much longer than a usual fault a patient client waits."""
 
 
 class FixedTimes:
@@ -78,7 +80,8 @@ class FixedTimes:
     def check_faults(self, faults: Faults) -> None:
         """Raise UsageError if these faults have invalid options, or do not suit this timing."""
         spec = self.spec
-        spec.timetable.check(parse_faults(faults, spec.node_names, packages_for(spec.system)))
+        options = parse_faults(faults, spec.node_names, packages_for(spec.system))
+        spec.timetable.check({kind: options[kind] for kind in _scheduled(faults)})
 
     def generator(self, scenario: Scenario, nemesis: Nemesis, progress: Progress) -> Generator:
         """Return the operations of the clients and the nemesis, without the time limit."""
@@ -163,8 +166,7 @@ class PivotRounds(Rounds):
                 "--pivots: cannot be used with several roles, because it needs all nodes to be in "
                 "one consensus group"
             )
-        given = faults if isinstance(faults, Mapping) else dict.fromkeys(faults)
-        pivots.check(given, self.spec.nodes)
+        pivots.check(_scheduled(faults), self.spec.nodes)
         super().check_faults(faults)
 
 
@@ -251,11 +253,12 @@ class Moves(FixedTimes):
         rng = Random(f"{spec.seed}/moves")
         drawn = drawn_moves(
             spec.moves,
-            {kind: self._options_of(kind) for kind in spec.fault_kinds},
+            {kind: self._options_of(kind) for kind in _scheduled(spec.fault_options)},
             rng,
             has_minority=self._has_minority,
             has_files=self._has_files,
         )
+        drawn = with_commands(drawn, commands.kinds_in(spec.faults), rng)
         role = None if self._role == self._largest_role else self._role
         return [msgspec.structs.replace(move, role=role) for move in drawn]
 
@@ -266,6 +269,12 @@ class Moves(FixedTimes):
     def _check_conditions(self, listed: Sequence[Move]) -> None:
         spec = self.spec
         for number, move in enumerate(listed, start=1):
+            for kind in move.commands:
+                if kind not in faults_in_file_of(spec.system):
+                    raise UsageError(
+                        f"moves: move {number}: commands: {kind} is not a fault of the system's "
+                        "own; use `also` or `under` for it"
+                    )
             for condition in move.under:
                 given = {condition.kind: {**self._options_of(condition.kind), **condition.options}}
                 try:
@@ -411,6 +420,15 @@ def timing_of(spec: Spec) -> Timing:
     return Listed(spec) if spec.fault_plan else FixedTimes(spec)
 
 
+def patient_timeout_s(spec: Spec) -> float:
+    """Return a time limit that outlasts the faults of a test, and the recovery from them."""
+    options = spec.faults.values() if isinstance(spec.faults, dict) else ()
+    stated = [(its or {}).get(name) for its in options for name in ("hold_s", "interval_s")]
+    stated += [fault.hold_s for fault in spec.fault_plan]
+    longest_s: float = max([spec.fault_interval, *filter(None, stated)])
+    return longest_s + _OUTWAITED_S
+
+
 def is_under_load(spec: Spec) -> bool:
     """Whether all faults wait for maintenance, and the spec asks for no other times."""
     faults = spec.faults if isinstance(spec.faults, dict) else {}
@@ -423,6 +441,12 @@ def is_under_load(spec: Spec) -> bool:
 def repeats_lists(spec: Spec) -> bool:
     """Whether the spec repeats a recorded run, whose lists replace the rounds that it had."""
     return spec.operations is not None and not spec.faults
+
+
+def _scheduled(faults: Faults) -> dict[str, Mapping[str, Any] | None]:
+    """Return the kinds that take turns, with their options. Commands follow the writes instead."""
+    given = faults if isinstance(faults, Mapping) else dict.fromkeys(faults)
+    return {kind: given[kind] for kind in given if kind not in commands.kinds_in(faults)}
 
 
 def _changed_flag(spec: Spec, fields: Collection[str]) -> str | None:

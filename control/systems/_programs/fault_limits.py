@@ -1,6 +1,6 @@
 """The limits of a user's fault: in a hunt, and if the nodes run from images."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Mapping
 from contextvars import ContextVar
 from functools import partial
 from typing import Any, Final
@@ -13,12 +13,27 @@ READ_ONLY: Final = "read_only"
 """The option, and the field of a plan, that lets a fault change only the run."""
 _OF_MACHINES: Final = ("run", "pid", "upload")
 """The methods of a system that would not reach the container of the database."""
+_OF_PROCESSES: Final = ("kill", "stop", "start", "pause", "resume", "stop_all", "start_all")
 _is_in_fault = ContextVar("is_in_fault", default=False)
 
 
 def acts_on_machines(fault: type, system: type) -> bool:
     """Whether the code of a fault uses the system's `run`, `upload` or `pid`."""
     return not members_used_by(fault, system).isdisjoint(_OF_MACHINES)
+
+
+def is_command(fault: type, system: type) -> bool:
+    """Whether a fault looks like a maintenance command: it has no undo, and stops no process."""
+    is_hosted = fault.__module__.startswith("labrys.control.systems._hosting")
+    if is_hosted or getattr(fault, "undo", None) is not Fault.undo:
+        return False
+    return members_used_by(fault, system).isdisjoint((*_OF_PROCESSES, "pid"))
+
+
+def conflict_of(fault: type[Fault] | None, needs: Collection[str]) -> str | None:
+    """Return why a built-in system's fault would break a workload with these needs, if it would."""
+    reasons: Mapping[str, str] = getattr(fault, "_breaks", {})
+    return next((why for need, why in reasons.items() if need in needs), None)
 
 
 def needs_installed_program(method: str) -> str:

@@ -9,6 +9,7 @@ import msgspec
 import requests
 
 from labrys.control.environments.base import on_nodes
+from labrys.control.systems._limits import HasLimits
 from labrys.control.systems.health import write_problem
 from labrys.control.systems.json_client import JsonClient
 from labrys.control.systems.optimistic import Found, Optimistic
@@ -29,9 +30,14 @@ _NO_LEADER: Final = b"No cluster leader"
 """Consul repeats a write itself after this error, because it was not proposed then."""
 _STATUS_TIMEOUT_S: Final = 0.5
 _STATE_TIMEOUT_S: Final = 5.0
+_LIMITS: Final = {
+    "snapshot-entries": "-hcl=raft_snapshot_threshold={}",
+    "snapshot-interval-ms": '-hcl=raft_snapshot_interval="{}ms"',
+    "trailing-entries": "-hcl=raft_trailing_logs={}",
+}
 
 
-class Consul(PackagedSystem):
+class Consul(PackagedSystem, HasLimits):
     """A Consul datacenter with one server on each node."""
 
     program = "consul"
@@ -42,7 +48,18 @@ class Consul(PackagedSystem):
     _is_simulated_too = True
     port = 8500
     offers = frozenset({"get", "put", "delete", "cas", "append", "add", "txn", "lease", "stale"})
-    option_defaults: ClassVar[Mapping[str, Option]] = {"raft-multiplier": 1}
+    option_defaults: ClassVar[Mapping[str, Option]] = {
+        "raft-multiplier": 1,
+        "snapshot-entries": 0,
+        "snapshot-interval-ms": 0,
+        "trailing-entries": 0,
+    }
+    _limits: ClassVar = {
+        "snapshot-entries": (10, 50),
+        "snapshot-interval-ms": (500, 2000),
+        "trailing-entries": (5, 20),
+    }
+    _snapshot_logs = ("snapshot complete up to",)
 
     def install(self, node: str) -> None:
         """Write the configuration."""
@@ -64,7 +81,7 @@ class Consul(PackagedSystem):
 
     def command(self, node: str) -> Sequence[str]:
         """Return the command that starts the server; its output is its log."""
-        return [*self.words(node), "agent", "-config-file", "consul.json"]
+        return [*self.words(node), "agent", "-config-file", "consul.json", *self._lowered(_LIMITS)]
 
     def data_dir(self, node: str) -> str:
         """Return the directory of log and snapshots."""

@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from labrys.control.choices import check_choice
+from labrys.control.systems._limits import HasLimits
 from labrys.control.systems.as_installed import AsInstalled
 from labrys.control.systems.health import stored_write_problem
 from labrys.control.systems.process_system import Access, Option
@@ -41,7 +42,7 @@ exec {server} ${{position:+--wsrep-start-position=$position}}
 """
 
 
-class Galera(AsInstalled):
+class Galera(AsInstalled, HasLimits):
     """A MariaDB server on each node, replicated by Galera."""
 
     packages = ("mariadb-server", "galera-4", "rsync")
@@ -61,7 +62,9 @@ class Galera(AsInstalled):
         "flush": 1,
         "sync-wait": 0,
         "isolation": "repeatable-read",
+        "gcache-kib": 0,
     }
+    _limits: ClassVar = {"gcache-kib": (16, 128)}
 
     @classmethod
     def transaction_level(cls, options: Mapping[str, Option]) -> str | None:
@@ -100,7 +103,7 @@ class Galera(AsInstalled):
             "innodb-autoinc-lock-mode": 2,
             "wsrep-on": "ON",
             "wsrep-provider": "/usr/lib/galera/libgalera_smm.so",
-            "wsrep-provider-options": "gcache.size=32M",
+            "wsrep-provider-options": f"gcache.size={self.options['gcache-kib'] or 2**15}K",
             "wsrep-cluster-name": "labrys",
             "wsrep-cluster-address": f"gcomm://{','.join(map(self.address, self.nodes))}",
             "wsrep-node-name": node,

@@ -11,6 +11,7 @@ from typing import Any, ClassVar, Final
 from labrys.control.choices import check_choice
 from labrys.control.environments.base import on_nodes
 from labrys.control.errors import UsageError
+from labrys.control.systems._limits import HasLimits
 from labrys.control.systems.builtin.mongodb_client import MongoDbClient
 from labrys.control.systems.builtin.mongodb_wire import Refusal
 from labrys.control.systems.health import stored_write_problem
@@ -32,7 +33,7 @@ _SETTINGS: Final = {
 """By default a primary is replaced after 10 s."""
 
 
-class MongoDb(PackagedSystem):
+class MongoDb(PackagedSystem, HasLimits):
     """A MongoDB replica set."""
 
     program = "mongod"
@@ -47,7 +48,9 @@ class MongoDb(PackagedSystem):
         "version": "8.0.23",
         "read-concern": "linearizable",
         "majority-writes": True,
+        "checkpoint-s": 0,
     }
+    _limits: ClassVar = {"checkpoint-s": (1, 3)}
 
     @classmethod
     def transaction_level(cls, options: Mapping[str, Option]) -> str | None:
@@ -78,6 +81,7 @@ class MongoDb(PackagedSystem):
             *("--oplogSize", "64", "--setParameter", "diagnosticDataCollectionEnabled=false"),
             # What a client has begun and not ended is in the way of others.
             *("--setParameter", "transactionLifetimeLimitSeconds=5"),
+            *self._lowered({"checkpoint-s": "--syncdelay={}"}),
         ]
 
     def data_dir(self, node: str) -> str:

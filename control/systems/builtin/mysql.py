@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, ClassVar, Final, TypeVar
 from labrys.control.choices import check_choice
 from labrys.control.environments.base import on_nodes
 from labrys.control.errors import UsageError
+from labrys.control.systems._limits import HasLimits
 from labrys.control.systems.builtin.galera import ISOLATION
 from labrys.control.systems.health import stored_write_problem
 from labrys.control.systems.packaged import SHARES_FILES, PackagedSystem
@@ -56,7 +57,7 @@ exec {serve}
 """
 
 
-class MySql(PackagedSystem):
+class MySql(PackagedSystem, HasLimits):
     """A group of MySQL servers, one of which is the primary."""
 
     program = "mysqld"
@@ -74,7 +75,9 @@ class MySql(PackagedSystem):
         "version": "9.6.0",
         "group-consistency": "before-on-primary-failover",
         "isolation": "repeatable-read",
+        "binlog-kib": 0,
     }
+    _limits: ClassVar = {"binlog-kib": (4, 32)}
 
     @classmethod
     def transaction_level(cls, options: Mapping[str, Option]) -> str | None:
@@ -122,6 +125,7 @@ class MySql(PackagedSystem):
             "max-connections": 300,
             "innodb-lock-wait-timeout": 1,
             "transaction-isolation": self._in_capitals("isolation"),
+            "max-binlog-size": f"{self.options['binlog-kib'] or 2**20}K",
             "gtid-mode": "ON",
             "enforce-gtid-consistency": "ON",
             "relay-log": "relay",

@@ -12,6 +12,7 @@ import requests
 
 from labrys.control.environments.base import on_nodes
 from labrys.control.errors import MachineError, UsageError
+from labrys.control.systems._limits import HasLimits
 from labrys.control.systems.as_installed import AsInstalled
 from labrys.control.systems.health import write_problem
 from labrys.control.systems.process_system import Access, Option
@@ -28,7 +29,7 @@ _STRICT_TTL_LEAST_S: Final = 20
 _ASKED_WITHIN_S: Final = 1.0
 
 
-class Patroni(AsInstalled):
+class Patroni(AsInstalled, HasLimits):
     """A PostgreSQL server on each node, all run by Patroni."""
 
     packages = ("patroni", "python3-pysyncobj", "postgresql")
@@ -37,7 +38,13 @@ class Patroni(AsInstalled):
     redirects_clients = True
     offers = frozenset({"get", "put", "delete", "cas", "append", "add", "txn", "sql"})
     healthy_within_s = 90.0
-    option_defaults: ClassVar[Mapping[str, Option]] = {"synchronous-mode": False, "ttl": 0}
+    option_defaults: ClassVar[Mapping[str, Option]] = {
+        "synchronous-mode": False,
+        "ttl": 0,
+        "checkpoint-s": 0,
+    }
+    _limits: ClassVar = {"checkpoint-s": (30,)}
+    """PostgreSQL accepts no shorter interval."""
 
     @classmethod
     def check_options(cls, options: Mapping[str, Option]) -> None:
@@ -108,6 +115,7 @@ class Patroni(AsInstalled):
                     "unix_socket_directories": home,
                     "dynamic_shared_memory_type": "mmap",  # In /dev/shm files would stay.
                     "jit": "off",
+                    "checkpoint_timeout": f"{self.options['checkpoint-s'] or 300}s",
                 },
             },
         }

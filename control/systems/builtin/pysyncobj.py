@@ -13,8 +13,9 @@ import requests
 from labrys.control.environments.base import on_nodes
 from labrys.control.errors import UsageError
 from labrys.control.systems import packages
+from labrys.control.systems._limits import HasLimits
 from labrys.control.systems.json_client import JsonClient
-from labrys.control.systems.process_system import Access, Option, ProcessSystem
+from labrys.control.systems.process_system import Access, Option
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 from labrys.workloads.store import Consistency
 
@@ -24,11 +25,16 @@ _STATUS_TIMEOUT_S: Final = 0.5
 _HEALTH_TIMEOUT_S: Final = 1.0
 
 
-class PySyncObj(ProcessSystem):
+class PySyncObj(HasLimits):
     """A cluster of a small key-value service on PySyncObj."""
 
     offers = frozenset({"get", "put", "cas", "append", "add", "txn", "stale"})
-    option_defaults: ClassVar[Mapping[str, Option]] = {"version": "0.3.17", "journal": True}
+    option_defaults: ClassVar[Mapping[str, Option]] = {
+        "version": "0.3.17",
+        "journal": True,
+        "snapshot-entries": 0,
+    }
+    _limits: ClassVar = {"snapshot-entries": (10, 30, 100)}
     pypi_package = "pysyncobj"
 
     @classmethod
@@ -67,6 +73,7 @@ class PySyncObj(ProcessSystem):
         return [
             *("env", f"PYTHONPATH={self.home(node)}/lib", self.python(node), SERVICE.name),
             *("--own", self._peer(node), "--others", others, "--http", f"{host}:{port}", *journal),
+            *self._lowered({"snapshot-entries": "--snapshot-entries={}"}),
         ]
 
     def _peer(self, node: str) -> str:

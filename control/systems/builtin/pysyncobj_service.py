@@ -16,6 +16,7 @@ import argparse
 import json
 import logging
 import threading
+from collections.abc import Mapping
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
@@ -37,10 +38,17 @@ NOTHING_DONE = {
 class Store(SyncObj):  # type: ignore[misc]  # its type is not known
     """The values by key, the same on every node that has applied the same log."""
 
-    def __init__(self, own: str, others: list[str], journal: str | None) -> None:
-        self.values: dict[str, Any] = {}
+    values: Mapping[str, Any] = {}
+    """Not set in `__init__`: a snapshot omits the attributes that exist when SyncObj starts."""
+
+    def __init__(
+        self, own: str, others: list[str], journal: str | None, snapshot_entries: int = 5000
+    ) -> None:
         conf = SyncObjConf(
             journalFile=journal,
+            fullDumpFile=journal and f"{journal}.snapshot",
+            logCompactionMinEntries=snapshot_entries,
+            useFork=False,  # A fork would copy the threads' locks, too.
             commandsWaitLeader=False,  # without a leader, refuse commands
             appendEntriesUseBatch=False,  # as PySyncObj advises for short latencies
             connectionRetryTime=0.5,
@@ -142,9 +150,13 @@ def main() -> None:
     parser.add_argument(
         "--patience", type=float, default=5.0, help="time limit for an answer, in seconds"
     )
+    parser.add_argument(
+        "--snapshot-entries", type=int, default=5000, help="log length that triggers a snapshot"
+    )
     args = parser.parse_args()
     logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s", level=logging.INFO)
-    store = Store(args.own, [other for other in args.others.split(",") if other], args.journal)
+    others = [other for other in args.others.split(",") if other]
+    store = Store(args.own, others, args.journal, args.snapshot_entries)
     host, port = args.http.split(":")
     Service((host, int(port)), store, args.patience).serve_forever()
 

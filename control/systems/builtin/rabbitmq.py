@@ -11,6 +11,7 @@ import requests
 
 from labrys.control.choices import check_choice
 from labrys.control.errors import MachineError, UsageError
+from labrys.control.systems._limits import HasLimits
 from labrys.control.systems.as_installed import AsInstalled
 from labrys.control.systems.health import flush_files
 from labrys.control.systems.process_system import Access, Option
@@ -26,6 +27,10 @@ _CHOICES: Final = {
     # RabbitMQ's default, `ignore`, leaves it to people to restart nodes after a partition.
     "partition-handling": ("pause_minority", "autoheal"),
 }
+_LIMITS: Final = {
+    "wal-bytes": "raft.wal_max_size_bytes = {}\n",
+    "segment-entries": "raft.segment_max_entries = {}\n",
+}
 _MANAGEMENT_PORT: Final = 15672
 _HEALTH_TIMEOUT_S: Final = 2.0
 _MIRRORED: Final = {
@@ -39,7 +44,7 @@ _UNLIMITED: Final = {
 """RabbitMQ 4 would drop a message that was delivered 20 times, on purpose."""
 
 
-class RabbitMq(AsInstalled):
+class RabbitMq(AsInstalled, HasLimits):
     """A cluster of RabbitMQ brokers."""
 
     packages = ("rabbitmq-server",)
@@ -50,6 +55,12 @@ class RabbitMq(AsInstalled):
         "queues": "quorum",
         "partition-handling": "pause_minority",
         "net-ticktime": 8,
+        "wal-bytes": 0,
+        "segment-entries": 0,
+    }
+    _limits: ClassVar = {
+        "wal-bytes": (16384, 131072),
+        "segment-entries": (16, 128),
     }
 
     @classmethod
@@ -101,7 +112,8 @@ class RabbitMq(AsInstalled):
             "policies": self._policies(self.options),
         }
         files = {
-            "rabbitmq.conf": "".join(f"{name} = {settings[name]}\n" for name in settings),
+            "rabbitmq.conf": "".join(f"{name} = {settings[name]}\n" for name in settings)
+            + "".join(self._lowered(_LIMITS)),
             "definitions.json": json.dumps(definitions),
             "plugins": "[rabbitmq_management].\n",
             ".erlang.cookie": "labrys",

@@ -15,6 +15,7 @@ import msgspec
 
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.environments.base import on_nodes
+from labrys.control.systems._limits import HasLimits
 from labrys.control.systems.builtin.redis_wire import Refusal, Resp
 from labrys.control.systems.leading import Endpoint, LeaderClient
 from labrys.control.systems.packaged import PackagedSystem
@@ -38,9 +39,13 @@ _CANNOT_SERVE: Final = frozenset(
     {"READONLY", "LOADING", "MASTERDOWN", "NOREPLICAS", "MISCONF", "OOM", "BUSY"}
 )
 """Errors that Redis returns before it executes a command."""
+_LIMITS: Final = {
+    "aof-rewrite-kib": "auto-aof-rewrite-min-size {}kb",
+    "backlog-kib": "repl-backlog-size {}kb",
+}
 
 
-class Redis(PackagedSystem):
+class Redis(PackagedSystem, HasLimits):
     """A Redis cluster, monitored by Sentinel."""
 
     program = "redis-server"
@@ -58,7 +63,14 @@ class Redis(PackagedSystem):
         "down-after-ms": 1000,
         "failover-timeout-ms": 3000,
         "min-replicas": 0,
+        "aof-rewrite-kib": 0,
+        "backlog-kib": 0,
     }
+    _limits: ClassVar = {
+        "aof-rewrite-kib": (1, 8),
+        "backlog-kib": (16, None),
+    }
+    _snapshot_logs = ("Background AOF rewrite finished successfully",)
 
     def install(self, node: str) -> None:
         """Upload the program and both configurations, which Redis changes later."""
@@ -70,6 +82,7 @@ class Redis(PackagedSystem):
             *(f"port {self.port}", f"bind {own}", f"dir {self.data_dir(node)}"),
             *("protected-mode no", "appendonly yes", "repl-diskless-sync-delay 0"),
             *(f"min-replicas-to-write {self.options['min-replicas']}", *follows),
+            *self._lowered(_LIMITS),
         ]
         sentinel = [
             *(f"port {SENTINEL_PORT}", f"bind {own}", "protected-mode no"),

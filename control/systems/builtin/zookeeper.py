@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, ClassVar, Final
 
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.environments.base import on_nodes
+from labrys.control.systems._limits import HasLimits
 from labrys.control.systems.as_installed import AsInstalled
 from labrys.control.systems.health import flush_files
 from labrys.control.systems.process_system import Access, Option
@@ -23,17 +24,30 @@ _JARS: Final = (
     "zookeeper", "zookeeper-jute", "metrics-core", "snappy-java", "slf4j-api", "slf4j-simple",
     "commons-io", "netty*",
 )  # fmt: skip
+_LIMITS: Final = {
+    "snapshot-entries": "-Dzookeeper.snapCount={}",
+    "preallocate-kib": "-Dzookeeper.preAllocSize={}",
+}
 _HEALTH_TIMEOUT_S: Final = 2.0
 
 
-class ZooKeeper(AsInstalled):
+class ZooKeeper(AsInstalled, HasLimits):
     """A ZooKeeper ensemble with one server on each node."""
 
     packages = ("zookeeper",)
     port = 2181
     _has_native_clients = True
     offers = frozenset({"get", "put", "cas", "append", "stale"})
-    option_defaults: ClassVar[Mapping[str, Option]] = {"force-sync": True}
+    option_defaults: ClassVar[Mapping[str, Option]] = {
+        "force-sync": True,
+        "snapshot-entries": 0,
+        "preallocate-kib": 0,
+    }
+    _limits: ClassVar = {
+        "snapshot-entries": (10, 30, 100),
+        "preallocate-kib": (16, None),
+    }
+    _snapshot_logs = ("Snapshotting: ",)
 
     def install(self, node: str) -> None:
         """Write the configuration and the number of the server."""
@@ -69,6 +83,7 @@ class ZooKeeper(AsInstalled):
             *(f"/{java}", "-Xmx192m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"),
             *("-cp", ":".join(map(str, jars)), "-Dorg.slf4j.simpleLogger.showDateTime=true"),
             f"-Dzookeeper.forceSync={'yes' if self.options['force-sync'] else 'no'}",
+            *self._lowered(_LIMITS),
             *("org.apache.zookeeper.server.quorum.QuorumPeerMain", "zoo.cfg"),
         ]
         return self.as_installed(node, command)

@@ -8,7 +8,11 @@ class MyDb(ProcessSystem):
     port = 8000  # where the program listens for clients
     offers = frozenset({"get", "put", "cas"})  # the operations of the client below
     keeps_data_s = float("inf")  # if data expires: after how many seconds
-    option_defaults = {"strict": False}  # for --system-option strict=true
+    option_defaults = {"strict": False, "snapshot-every": 100_000}  # for --system-option
+
+    @classmethod
+    def swarm_options(cls, *, with_limits: bool) -> dict[str, tuple[int, ...]]:
+        return {"snapshot-every": (10, 100)}  # for hunts: low limits for snapshots and logs
 
     def install(self, node: str) -> None:  # copies the program to the node's home
         program = Path(__file__).with_name("mydb_service.py")
@@ -16,8 +20,9 @@ class MyDb(ProcessSystem):
 
     def command(self, node: str) -> list[str]:  # runs in that home, in the foreground
         nodes = ",".join(f"{name}={self.address(name)}" for name in self.nodes)
-        strict = ["--strict"] if self.options["strict"] else []
-        return [self.python(node), "mydb_service.py", "--node", node, "--nodes", nodes, *strict]
+        flags = [f"--snapshot-every={self.options['snapshot-every']}"]
+        flags += ["--strict"] if self.options["strict"] else []
+        return [self.python(node), "mydb_service.py", "--node", node, "--nodes", nodes, *flags]
 
     def data_dir(self, node: str) -> str:  # optional: for disk faults and power failures
         return f"{self.home(node)}/data"

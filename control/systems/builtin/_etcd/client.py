@@ -1,0 +1,194 @@
+"""The client of the workload `revisions`: the calls that etcd's own robustness tests send.
+
+An object is a folder of three keys, which `model.Folder` describes. What concerns the whole cluster
+is asserted here and in `watch`: that revisions grow, and which of them may have been compacted.
+"""
+
+import random
+import time
+from collections.abc import Mapping
+from contextlib import closing
+from itertools import groupby
+from operator import itemgetter
+from typing import Any, Final
+
+from labrys.control.systems.builtin._etcd.gateway import COMPACTED, Gateway, decoded, encoded
+from labrys.control.systems.builtin._etcd.watch import Watch
+from labrys.workloads._promises.marks import invariant, operation, query
+from labrys.workloads._promises.values import result_of, unique
+from labrys.workloads.client import DefiniteError, IndefiniteError
+
+NAME: Final = "revisions"
+_NAMES: Final = ("a", "b", "c")
+_MARKER: Final = "marker"
+"""A key of each folder that sorts after the others, and that the model does not have."""
+_ACTIONS: Final = ("put", "put", "put", "delete", "delete", "clear")
+_VALUE: Final = unique("v{}")
+_LEASE_TTL_S: Final = 10**9
+"""No lease expires, however much time a test lets pass."""
+_WATCHES_MAX: Final = 4
+"""For each member."""
+_OFFSETS: Final = (None, -30, -8, -2, 0, 1, 5, 40)
+"""Where a watch starts, relative to the newest revision. None lets the member choose."""
+
+
+def _steps(rng: random.Random) -> dict[str, str]:
+    """Draw a transaction. etcd does not let it write a key twice."""
+    return {name: rng.choice(("get", "put", "put", "delete")) for name in rng.sample(_NAMES, 3)}
+
+
+class Revisions(Gateway):
+    """etcd's writes, transactions and leases, with reads and watches at old revisions"""
+
+    @operation(action=_ACTIONS, name=_NAMES, value=_VALUE)
+    def write(self, key: str, action: str, name: str, value: str) -> dict[str, Any] | None:
+        """Put or delete a key, or clear the folder. Return None if that changes nothing."""
+        if action == "put":
+            revision, done = self.linearizable("kv/put", _put(key, name, value) | {"prev_kv": True})
+            before = [done["prev_kv"]] if "prev_kv" in done else []
+        else:
+            keys = _keys(key, None if action == "clear" else name)
+            revision, done = self.linearizable("kv/deleterange", keys | {"prev_kv": True})
+            if not (before := done.get("prev_kvs", [])):
+                return None
+        return {"name": name, "revision": revision, "before": [*map(_pair, before)]}
+
+    @operation(seen=result_of(write), value=_VALUE, deletes=(False, False, True))
+    def swap(self, key: str, seen: Mapping[str, Any], value: str, deletes: bool) -> dict[str, Any]:
+        """Change a key unless it has changed since it was seen, as Kubernetes does."""
+        name = seen["name"]
+        unchanged = {**_keys(key, name), "target": "MOD", "mod_revision": seen["revision"]}
+        body = {
+            "compare": [unchanged | {"result": "EQUAL"}],
+            "success": [_step(key, name, "delete" if deletes else "put", value)],
+            "failure": [_step(key, name, "get", value)],
+        }
+        revision, done = self.linearizable("kv/txn", body)
+        return {"revision": revision, "swapped": "succeeded" in done, "found": _found(done)}
+
+    @operation(steps=_steps, value=_VALUE)
+    def transact(self, key: str, steps: Mapping[str, str], value: str) -> dict[str, Any]:
+        """Read, put and delete several keys at once."""
+        requests = [_step(key, name, action, value) for name, action in steps.items()]
+        revision, done = self.linearizable("kv/txn", {"success": requests})
+        return {"revision": revision, "found": _found(done)}
+
+    @operation
+    def grant(self, key: str) -> str:
+        """Return a new lease."""
+        return str(self.linearizable("lease/grant", {"TTL": _LEASE_TTL_S})[1]["ID"])
+
+    @operation(lease=result_of(grant), name=_NAMES, value=_VALUE)
+    def attach(self, key: str, lease: str, name: str, value: str) -> dict[str, Any]:
+        """Put a key that disappears with the lease."""
+        revision, _ = self.linearizable("kv/put", _put(key, name, value) | {"lease": lease})
+        return {"revision": revision}
+
+    @operation(lease=result_of(grant))
+    def revoke(self, key: str, lease: str) -> dict[str, Any]:
+        """End a lease, and so delete its keys."""
+        return {"revision": self.linearizable("lease/revoke", {"ID": lease})[0]}
+
+    @query(name=("a", None))
+    def read(self, key: str, name: str | None) -> list[dict[str, Any]]:
+        """Return one key, or the whole folder."""
+        return [*map(_pair, self.linearizable("kv/range", _keys(key, name))[1].get("kvs", ()))]
+
+    @query
+    def page(self, key: str) -> dict[str, Any]:
+        """Return the first two names, and how many there are."""
+        _, found = self.linearizable("kv/range", _keys(key) | {"limit": 2, "keys_only": True})
+        names = [_pair(pair)["name"] for pair in found.get("kvs", ())]
+        return {"names": names, "count": int(found.get("count", 0))}
+
+    @query(revision=result_of(write, "revision"))
+    def read_at(self, key: str, revision: int) -> list[dict[str, Any]]:
+        """Return the folder as it was at a revision."""
+        compacted = self.known.compacted
+        try:
+            _, found = self.linearizable("kv/range", _keys(key) | {"revision": revision})
+        except DefiniteError as error:
+            raise (self._compacted(revision) if error.code == COMPACTED else error) from None
+        assert revision >= compacted, "a compacted revision was served"
+        return [*map(_pair, found.get("kvs", ()))]
+
+    @query(since=result_of(write, "revision"))
+    def changes(self, key: str, since: int) -> list[dict[str, Any]]:
+        """Return the folder's events from a revision on. A marker shows when all have arrived."""
+        until_s = time.monotonic() + self.timeout_s
+        last, _ = self.linearizable("kv/put", _put(key, _MARKER, self.node))
+        wanted = {**_keys(key, end="~"), "start_revision": since}
+        events: list[dict[str, Any]] = []
+        with closing(self.stream("POST", "/v3/watch", {"create_request": wanted})) as stream:
+            while not events or events[-1]["revision"] < last:
+                line = stream.next(until_s - time.monotonic())
+                if line is None or "result" not in line:
+                    raise IndefiniteError("timeout", f"the watch did not reach revision {last}")
+                if line["result"].get("compact_revision"):
+                    raise self._compacted(since)
+                events += (_pair(each["kv"]) for each in line["result"].get("events", ()))
+        own = (each for each in events if each["name"] != _MARKER and each["revision"] < last)
+        # The events of one revision may come in any order, but the revisions may not.
+        revisions = (its for _, its in groupby(own, itemgetter("revision")))
+        return [each for its in revisions for each in sorted(its, key=itemgetter("name"))]
+
+    @invariant(offset=_OFFSETS, asks_progress=(False, True))
+    def follow(self, offset: int | None, asks_progress: bool) -> None:
+        """Check the member's open watches, and open another. A compacted one is resumed."""
+        with self.known.lock:
+            unchecked, watches = self.known.watches.pop(self.node, []), list[Watch]()
+        start = 0 if offset is None else max(2, self.known.newest + offset)
+        try:
+            while unchecked:
+                if (watch := unchecked.pop(0)).check():
+                    watches.append(watch)
+                start = watch.compacted_at or start
+            if len(watches) >= _WATCHES_MAX:  # The oldest ones stay, since they meet most faults.
+                watches.pop(-1 if offset else 0).close()
+            watches.append(Watch(self, start, asks_progress=asks_progress))
+        finally:
+            with self.known.lock:
+                self.known.watches.setdefault(self.node, []).extend([*watches, *unchecked])
+        self.linearizable("kv/range", _keys(_MARKER))  # A member that is cut off must not pass.
+
+    def _compacted(self, revision: int) -> DefiniteError:
+        """Return the refusal for a revision that the member no longer has."""
+        requested = self.known.may_be_compacted
+        assert revision < requested, "a revision is gone although nobody had compacted it"
+        return DefiniteError(COMPACTED)
+
+
+def _keys(folder: str, name: str | None = None, *, end: str = "d") -> dict[str, Any]:
+    if name is None:
+        return {"key": encoded(f"{folder}/"), "range_end": encoded(f"{folder}/{end}")}
+    return {"key": encoded(f"{folder}/{name}")}
+
+
+def _put(folder: str, name: str, value: str) -> dict[str, Any]:
+    return _keys(folder, name) | {"value": encoded(value)}
+
+
+def _step(folder: str, name: str, action: str, value: str) -> dict[str, Any]:
+    if action == "put":
+        return {"request_put": _put(folder, name, value)}
+    return {"request_range" if action == "get" else "request_delete_range": _keys(folder, name)}
+
+
+def _found(transaction: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """Return the keys that a transaction has read, in order."""
+    ranges = (each.get("response_range", {}) for each in transaction.get("responses", ()))
+    pairs = (_pair(pair) for found in ranges for pair in found.get("kvs", ()))
+    return sorted(pairs, key=itemgetter("name"))
+
+
+def _pair(pair: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a key as the model shows it. A deleted key has only its name and revision."""
+    shown = {"name": decoded(pair["key"]).rpartition("/")[2], "revision": int(pair["mod_revision"])}
+    if "create_revision" not in pair:
+        return shown
+    return shown | {
+        "value": decoded(pair.get("value", "")),
+        "created": int(pair["create_revision"]),
+        "version": int(pair["version"]),
+        "lease": pair.get("lease"),
+    }

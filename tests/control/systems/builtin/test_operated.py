@@ -1,0 +1,60 @@
+"""Real stores in the simulator, with snapshots, maintenance and changes of members."""
+
+import json
+from pathlib import Path
+
+import pytest
+from tests.whole_runs import labrys
+
+pytestmark = pytest.mark.integration(needs="native")
+
+COMPACTING = """
+system: etcd
+nodes: 1
+workload: revisions
+faults: {compact: {every_writes: 3}}
+rate: 100
+time_limit: 3
+"""
+
+
+def run(folder, *words):
+    done = labrys("test", "--env", "sim", "--seed", "1", "--runs-dir", str(folder), *words)
+    return done, json.loads((folder / "latest" / "results.json").read_text())
+
+
+def logs_of(folder):
+    return "".join(log.read_text() for log in Path(folder, "latest").glob("nodes/*/log"))
+
+
+@pytest.mark.parametrize(
+    "words", [("etcd",), ("nats", "--system-option", "sync=always")], ids=["etcd", "nats"]
+)
+def test_member_is_removed_and_returns(tmp_path, words):
+    faults = ("--faults", "membership", "--nodes", "3", "--rate", "5", "--time-limit", "25")
+    done, results = run(tmp_path, "--system", *words, *faults)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert results["checkers"]["coverage"]["data"]["kinds"]["membership"]["bit"] >= 1
+
+
+def test_old_etcd_breaks_a_promise_of_watches_and_the_model_accepts_all_else(tmp_path):
+    spec = tmp_path / "spec.yaml"
+    spec.write_text(COMPACTING)
+    done, results = run(tmp_path, str(spec), "--system-option", "version=3.5.1")
+    assert done.returncode == 1, done.stdout + done.stderr
+    assert "a progress notification" in done.stdout
+    assert results["checkers"]["linearizable"]["verdict"] == "valid"
+
+
+@pytest.mark.parametrize(
+    ("system", "option", "logged"),
+    [
+        ("etcd", "snapshot-count=10", "saved snapshot"),
+        ("redis", "aof-rewrite-kib=1", "Background AOF rewrite finished"),
+    ],
+)
+def test_low_limit_leads_to_a_snapshot(tmp_path, system, option, logged):
+    words = ("--system", system, "--nodes", "3", "--rate", "40", "--time-limit", "4")
+    done, _ = run(tmp_path, *words, "--system-option", option)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert logged in logs_of(tmp_path)
