@@ -12,6 +12,7 @@ import pytest
 from tests.whole_runs import LABRYS
 
 from labrys.control.commands.new import write
+from labrys.control.systems.builtin.etcd import Etcd
 
 pytestmark = pytest.mark.integration
 
@@ -84,3 +85,18 @@ def test_own_system_shows_its_examples_whole_and_they_run(tmp_path: Path) -> Non
         [LABRYS, *shlex.split(command)], cwd=tmp_path, capture_output=True, text=True, check=False
     )
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.integration(needs="native")
+def test_cluster_example_is_shown_whole_and_its_command_meets_faults(tmp_path: Path) -> None:
+    example = ROOT / "docs" / "examples" / "raft_store.py"
+    assert f"```python\n{example.read_text()}```" in (ROOT / "docs/own-system.md").read_text()
+    (tmp_path / "bin").mkdir()
+    shutil.copy(Etcd._program("sim", {"version": None}), tmp_path / "bin" / "store")
+    shutil.copy(example, tmp_path)
+    words = ["hunt", "--system", "./raft_store.py", "--seed", "1", "--seeds", "1", "--moves", "8"]
+    done = subprocess.run(
+        [LABRYS, *words], cwd=tmp_path, capture_output=True, text=True, check=False
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert re.search(r"defragment met .*partition", done.stdout), done.stdout

@@ -1,0 +1,73 @@
+"""A cluster of the Raft store in bin/, which has the flags and the API of etcd."""
+
+import json
+import math
+from base64 import b64decode, b64encode
+from contextlib import closing, suppress
+from pathlib import Path
+from typing import ClassVar
+
+from labrys.system import DefiniteError, Fault, IndefiniteError, JsonClient, ProcessSystem
+
+
+class RaftStore(ProcessSystem):
+    port = 2379
+    offers = frozenset({"get", "put"})
+    keeps_data_s = math.inf
+    option_defaults: ClassVar = {"snapshot-count": 100_000}
+
+    @classmethod
+    def swarm_options(cls, *, with_limits):  # a short test would never reach the default
+        return {"snapshot-count": (10, 100)}
+
+    def command(self, node):  # every node is told all the members, and so they bootstrap
+        peers = {name: f"http://{self.address(name)}:2380" for name in self.nodes}
+        flags = {
+            "name": node,
+            "data-dir": self.data_dir(node),
+            "initial-cluster": ",".join(f"{name}={url}" for name, url in peers.items()),
+            "listen-peer-urls": peers[node],
+            "initial-advertise-peer-urls": peers[node],
+            "listen-client-urls": f"http://{self.address(node)}:{self.port}",
+            "advertise-client-urls": f"http://{self.address(node)}:{self.port}",
+            "snapshot-count": self.options["snapshot-count"],
+        }
+        program = Path(__file__).parent / "bin" / "store"
+        return [str(program), *(f"--{flag}={value}" for flag, value in flags.items())]
+
+    def data_dir(self, node):
+        return f"{self.home(node)}/data"
+
+    def health(self, node):  # the test begins once there is a leader
+        return None if self.status(node).get("leader") else "no leader"
+
+    def leaders(self):
+        statuses = {node: self.status(node) for node in self.nodes}
+        return [n for n, s in statuses.items() if s and s.get("leader") == s["header"]["member_id"]]
+
+    def status(self, node):
+        with suppress(DefiniteError, IndefiniteError), closing(Client(self.url(node), 0.5)) as api:
+            return api.call("POST", "/v3/maintenance/status", {})
+        return {}
+
+    def client(self, node, access):
+        return Client(self.url(node), access.timeout_s)
+
+
+class Client(JsonClient):
+    def get(self, key):
+        pairs = self.call("POST", "/v3/kv/range", {"key": encoded(key)}).get("kvs")
+        return json.loads(b64decode(pairs[0]["value"])) if pairs else None
+
+    def put(self, key, value):
+        self.call("POST", "/v3/kv/put", {"key": encoded(key), "value": encoded(json.dumps(value))})
+
+
+class Defragment(Fault):  # a maintenance command
+    def apply(self, node):
+        with self.client(node) as client:
+            client.call("POST", "/v3/maintenance/defragment", {})
+
+
+def encoded(text):
+    return b64encode(text.encode()).decode()
