@@ -60,6 +60,8 @@ class Labrys(NamedTuple):
     python: Path = Path(sys.executable)
     without: str | None = None
     """The part of the hunt that is turned off; see the module `without`."""
+    path: str | None = None
+    """Where it looks for programs, instead of this process's PATH."""
 
     def test(self, spec: Mapping[str, Any]) -> Run:
         """Simulate one run."""
@@ -126,7 +128,8 @@ class Labrys(NamedTuple):
 
     def _command(self, command: str, *words: str) -> list[str]:
         module = ["benchmarks._measuring.without", self.without] if self.without else ["labrys"]
-        return [str(self.python), "-m", *module, command, "--json", *words]
+        before = ["env", f"PATH={self.path}"] if self.path else []
+        return [*before, str(self.python), "-m", *module, command, "--json", *words]
 
 
 def rigs(before: str | None, folder: Path, without: Sequence[str] = ()) -> list[Labrys]:

@@ -1,0 +1,196 @@
+"""How many bugs from etcd's own track record the default hunt of `--system etcd` finds.
+
+    python -m benchmarks.etcd_record --program old/etcd new/etcd
+
+The record is the table in the README of etcd's robustness tests. labrys downloads the releases
+that conda-forge and PyPI have. Unpack the others from Debian's `etcd-server` packages, and name
+their programs. A failure counts for a row if it has that bug's symptom, and if the same test does
+not have the symptom with the fixed release.
+"""
+
+import argparse
+import os
+import re
+import subprocess
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import product
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from benchmarks._measuring.command_line import first_seeds, positive, run_main
+from benchmarks._measuring.results import described, verdicts
+from benchmarks._measuring.rig import Labrys, Run
+from benchmarks._measuring.running import each
+
+from labrys.control.systems.builtin.etcd import Etcd
+
+_LOSS: Final = "agreement:divergence|linearizable:|the-revision-went-back"
+_FIRST_REVISION: Final = "a-watch-(skipped|lost-a-part-of)-its-first-revision"
+
+
+class Row(NamedTuple):
+    """A bug, with the newest broken and the oldest fixed release that can be had."""
+
+    name: str
+    broken: str
+    fixed: str
+    failure: str
+    """A pattern for the name of a failure."""
+    logged: str = ""
+    """A pattern that the log of some member must match too."""
+    nodes: int | None = None
+
+    def may_explain(self, run: Run) -> bool:
+        """Whether a run has this bug's symptom, as far as its failures show."""
+        return any(re.search(self.failure, name) for name in run.failures)
+
+    def explains(self, run: Run) -> bool:
+        """Whether a stored run has all of this bug's symptoms."""
+        if not run.path or not self.may_explain(run):
+            return False
+        logs = (log.read_text(errors="replace") for log in run.path.glob("nodes/*/log"))
+        is_logged = any(re.search(self.logged, log) for log in logs)
+        return is_logged and self.nodes in (None, run.spec()["nodes"])
+
+
+ROWS: Final = (
+    Row("13766 crash under load", "3.5.1", "3.5.16", "agreement:divergence"),
+    Row("14370 single node loses a write", "3.4.16", "3.4.23", _LOSS, nodes=1),
+    Row("14571 enabling auth", "3.4.16", "3.4.23", _LOSS, "enabled authentication"),
+    Row("14685 crash during defrag", "3.5.1", "3.5.16", "agreement:divergence", "defragmenting"),
+    Row("15220 progress overtakes events", "3.4.23", "3.5.16", "notification-overtook-events"),
+    Row("15271 watch goes back in time", "3.4.23", "3.5.16", "repeated-or-split-a-revision"),
+    Row("17529 starved watch loses events", "3.4.23", "3.5.16", "a-watch-skipped-a-revision"),
+    Row("17780 crash during compaction", "3.4.23", "3.5.16", _LOSS, "resume scheduled compaction"),
+    Row("18089 compaction drops a delete", "3.4.23", "3.5.30", _FIRST_REVISION),
+    Row("19179 watch at the compaction", "3.5.16", "3.5.30", _FIRST_REVISION),
+    Row("20221 early notification", "3.5.16", "3.5.30", "notification-came-before-the-start"),
+    Row("20221 early event", "3.5.16", "3.5.30", "an-event-came-before-the-start"),
+    Row("20271 panic about a page", "3.5.16", "3.5.30", "logs:", "Page expected to be"),
+    Row("20418 stale read after a pause", "3.5.16", "3.5.30", "stale|the-revision-went-back"),
+)
+UNAVAILABLE: Final = {
+    "17247 duplicated event": "it was never in a release",
+    "18055 panic after two snapshots": "no release is known to fix it",
+    "18667 compacted revision in a transaction": "no release that can be had fixes it",
+}
+
+
+class Releases:
+    """Chooses the release that labrys runs."""
+
+    def __init__(self, programs: Sequence[Path]) -> None:
+        self._programs = {_release_of(program): program.resolve() for program in programs}
+        self.available = {*self._programs, *Etcd.releases()}
+
+    def rig(self, release: str) -> Labrys:
+        """Return a labrys that finds this release first, if it cannot download it."""
+        program = self._programs.get(release)
+        return Labrys(path=program and f"{program.parent}{os.pathsep}{os.environ['PATH']}")
+
+    def options(self, release: str) -> dict[str, str]:
+        """Return the options of the system that select it."""
+        return {} if release in self._programs else {"version": release}
+
+
+class Found(NamedTuple):
+    run: Run
+    cpu_s: float
+
+
+def search(
+    releases: Releases, rows: Sequence[Row], seed: int, budget_s: float, runs_dir: Path
+) -> tuple[dict[Row, Found], list[Run]]:
+    """Hunt the release that these rows share, until all are found or the budget is used up.
+
+    After a failure, a new hunt continues from the next seed. Fixed releases are not charged.
+    """
+    release = rows[0].broken
+    words = ["--system", "etcd"]
+    words += [f"--system-option={k}={v}" for k, v in releases.options(release).items()]
+    found: dict[Row, Found] = {}
+    runs: list[Run] = []
+    cpu_s = 0.0
+    while cpu_s < budget_s and len(found) < len(rows):
+        hunt = releases.rig(release).hunt(words, seed, budget_s - cpu_s, runs_dir, is_endless=False)
+        runs += hunt.runs
+        cpu_s += hunt.cpu_s
+        for run, row in product(hunt.runs, rows):
+            if row not in found and row.explains(run) and _is_fixed(releases, row, run):
+                found[row] = Found(run, cpu_s)
+        if all(run.verdict == "error" for run in hunt.runs):
+            break
+        seed = max(run.seed for run in hunt.runs) + 1
+    return found, runs
+
+
+def _is_fixed(releases: Releases, row: Row, run: Run) -> bool:
+    spec = run.spec()
+    options = {k: v for k, v in spec.get("system_options", {}).items() if k != "version"}
+    spec["system_options"] = options | releases.options(row.fixed)
+    again = releases.rig(row.fixed).test(spec)
+    return again.verdict != "error" and not row.may_explain(again)
+
+
+def _release_of(program: Path) -> str:
+    printed = subprocess.run([program, "--version"], capture_output=True, text=True, check=True)
+    return printed.stdout.split()[2]
+
+
+def _lines(rows: Sequence[Row], found: Mapping[Row, Found], runs: Sequence[Run]) -> Iterator[str]:
+    for row in rows:
+        if one := found.get(row):
+            yield f"  {row.name:<36}yes{one.cpu_s:7.1f} CPU s  {one.run.path}"
+        else:
+            yield f"  {row.name:<36}no"
+    failed = [run for run in runs if run.verdict != "valid"]
+    for run in (run for run in failed if not any(row.explains(run) for row in ROWS)):
+        yield f"  not in the record: {described(run)}  {run.path or run.why}"
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Hunt each broken release from each first seed, and print the rows and their total."""
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks.etcd_record",
+        description=__doc__,
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
+    add = parser.add_argument
+    add("--program", type=Path, nargs="+", default=[], help="programs that are called etcd")
+    add("--release", nargs="+", help="hunt only these broken releases")
+    add("--seed", type=int, default=1, help="the first seed (default: 1)")
+    add("--first-seeds", type=positive, default=3, metavar="N", help="default: %(default)s")
+    add("--cpu-seconds", type=positive, default=300, metavar="S", help="default: %(default)s")
+    add("--runs-dir", type=Path, default=Path("runs/etcd-record"), metavar="FOLDER")
+    add("--jobs", type=positive, default=1, help="hunts that run at once")
+    options = parser.parse_args(arguments)
+    releases, firsts = Releases(options.program), first_seeds(options)
+    by_release: dict[str, list[Row]] = {}
+    for row in ROWS:
+        if missing := {row.broken, row.fixed} - releases.available:
+            print(f"{row.name}: not hunted without --program for {', '.join(sorted(missing))}")
+        elif row.broken in (options.release or [row.broken]):
+            by_release.setdefault(row.broken, []).append(row)
+    for name, why in UNAVAILABLE.items():
+        print(f"{name}: cannot be had, because {why}")
+
+    def searched(task: tuple[int, str]) -> tuple[dict[Row, Found], list[Run]]:
+        first, release = task
+        folder = options.runs_dir / release
+        return search(releases, by_release[release], first, options.cpu_seconds, folder)
+
+    counts = dict.fromkeys(firsts, 0)
+    try:
+        tasks = [*product(firsts, by_release)]
+        for (first, release), (found, runs) in each(searched, tasks, options.jobs):
+            counts[first] += len(found)
+            print(f"etcd {release} from seed {first}: {verdicts(runs)}")
+            print("\n".join(_lines(by_release[release], found, runs)))
+    finally:
+        hunted = sum(map(len, by_release.values()))
+        print(f"Of {hunted} rows, found by first seed: {', '.join(map(str, counts.values()))}")
+    return 0
+
+
+if __name__ == "__main__":
+    run_main(main)
