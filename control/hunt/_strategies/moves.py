@@ -26,9 +26,6 @@ _MOVES: Final = {3: 48, 5: 20}
 _CRASHES: Final = (moves.KILL, moves.POWER)
 _ROUTINE_EVERY: Final = 11
 """The interval between a cluster's turns with routine events, which double the cost of a seed."""
-_PATIENT_EVERY: Final = 3
-"""The interval between the turns with patient clients. Most moves are over within `op_timeout`,
-and clients that retry until their time is up cost CPU time."""
 _PLAIN_TURNS: Final = 3
 _WITH_OTHERS: Final = 0.7
 """After the plain turns of a single server: how often other kinds of faults take part."""
@@ -119,7 +116,7 @@ def with_moves(
             "time_limit": _TIME_LIMIT_S,
         }
     )
-    if seed.turn % _PATIENT_EVERY == _PATIENT_EVERY - 1:
+    if seed.turn >= _PLAIN_TURNS and seed.turn % 2:  # Their retries cost CPU time.
         fields |= seed.patient_clients(fields)
     if not isinstance(spec.moves, list):
         faults: dict[str, Fields] = {k: {} for k in subject.failures(nodes) if k in placed}

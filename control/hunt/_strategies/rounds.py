@@ -135,7 +135,8 @@ def _of_sort(seed: Draw, sort: _Sort, with_another: float, options: Choices) -> 
         return steady.draw(seed, drawn)
     drawn |= {"fault_rounds": seed.rng("rounds").choice(sort.rounds), "pivots": sort.pivots}
     fields = seed.fields({**drawn, "time_limit": _TIME_LIMIT_S})
-    fields |= seed.patient_clients(fields)
+    if seed.turn % 2:
+        fields |= seed.patient_clients(fields)
     if "faults" in asked_for and sort.pivots is None:
         fields |= seed.faults(steady.some_faults(seed, nodes))
     else:

@@ -361,12 +361,13 @@ class Etcd(PackagedSystem, HasLimits):
         return self._ids_in(self._ask(node, "cluster/member/list", {}, _STATUS_TIMEOUT_S))
 
     def _ids_in(self, response: Mapping[str, Any]) -> dict[str, str]:
-        return {self._name_of(member): member["ID"] for member in response.get("members", ())}
+        named = ((self._name_of(member), member["ID"]) for member in response.get("members", ()))
+        return {name: its_id for name, its_id in named if name}
 
-    def _name_of(self, member: Mapping[str, Any]) -> str:
+    def _name_of(self, member: Mapping[str, Any]) -> str | None:
         """A new member has no name until it has started."""
-        name = self._node_of.get(member["ID"]) or member.get("name")
-        return name or self.node_at(urlsplit(member["peerURLs"][0]).hostname) or member["ID"]
+        by_url = (self.node_at(urlsplit(url).hostname) for url in member.get("peerURLs", ()))
+        return self._node_of.get(member["ID"]) or member.get("name") or next(by_url, None)
 
     @cached_property
     def _node_of(self) -> dict[str, str]:

@@ -105,7 +105,7 @@ def test_a_built_in_system_brings_its_nodes_options_environment_and_leaders(file
     spec = resolve({"system": file, "system_options": {"db.synchronous-mode": "yes"}})
     assert (spec.node_names, spec.env) == (("db1", "db2", "db3", "app"), "netns")
     system = made(spec)
-    assert system.parts["db"].options == {"ttl": 30, "synchronous-mode": True}
+    assert system.parts["db"].options == {"ttl": 30, "synchronous-mode": True, "checkpoint-s": 0}
     vars(system.parts["db"])["leaders"] = lambda: ("db2",)
     assert system.leaders() == ("db2",)
 
