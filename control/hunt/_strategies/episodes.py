@@ -82,7 +82,8 @@ class Purpose(NamedTuple):
         subject, episodes = seed.subject, self._episodes(seed)
         faults = {kind: self._options(subject, kind, count) for kind, count in episodes.items()}
         fields = seed.fields(self._sizes(seed, sum(episodes.values()))) | seed.faults(faults)
-        if not (self.outlasts_clients or self.overloads):  # These need clients that hang up.
+        seeks_rare_race = self.delays_threads and seed.turn > 0  # All clients must keep sending.
+        if not (self.outlasts_clients or self.overloads or seeks_rare_race):
             fields |= seed.patient_clients(fields)
         clients = fields["concurrency"]
         options = {
