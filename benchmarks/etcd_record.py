@@ -29,7 +29,7 @@ _FIRST_REVISION: Final = "a-watch-(skipped|lost-a-part-of)-its-first-revision"
 
 
 class Row(NamedTuple):
-    """A bug, with the newest broken and the oldest fixed release that can be had."""
+    """A bug, with the newest broken and the oldest fixed release that is available."""
 
     name: str
     broken: str
@@ -72,7 +72,7 @@ ROWS: Final = (
 UNAVAILABLE: Final = {
     "17247 duplicated event": "it was never in a release",
     "18055 panic after two snapshots": "no release is known to fix it",
-    "18667 compacted revision in a transaction": "no release that can be had fixes it",
+    "18667 compacted revision in a transaction": "no release that is available fixes it",
 }
 
 
@@ -172,7 +172,7 @@ def main(arguments: Sequence[str]) -> int:
         elif row.broken in (options.release or [row.broken]):
             by_release.setdefault(row.broken, []).append(row)
     for name, why in UNAVAILABLE.items():
-        print(f"{name}: cannot be had, because {why}")
+        print(f"{name}: not available, because {why}")
 
     def searched(task: tuple[int, str]) -> tuple[dict[Row, Found], list[Run]]:
         first, release = task

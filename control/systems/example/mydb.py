@@ -1,18 +1,14 @@
-# How labrys starts mydb and talks to it. `labrys docs own-system` explains each part.
 from pathlib import Path
 
 from labrys.system import Access, JsonClient, ProcessSystem
 
 
-class MyDb(ProcessSystem):
+class MyDb(ProcessSystem):  # `labrys docs own-system` explains each part
     port = 8000  # where the program listens for clients
     offers = frozenset({"get", "put", "cas"})  # the operations of the client below
     keeps_data_s = float("inf")  # if data expires: after how many seconds
     option_defaults = {"strict": False, "snapshot-every": 100_000}  # for --system-option
-
-    @classmethod
-    def swarm_options(cls, *, with_limits: bool) -> dict[str, tuple[int, ...]]:
-        return {"snapshot-every": (10, 100)}  # for hunts: low limits for snapshots and logs
+    swarm_options = classmethod(lambda cls, with_limits: {"snapshot-every": (10, 100)})  # for hunts
 
     def install(self, node: str) -> None:  # copies the program to the node's home
         program = Path(__file__).with_name("mydb_service.py")
@@ -20,8 +16,7 @@ class MyDb(ProcessSystem):
 
     def command(self, node: str) -> list[str]:  # runs in that home, in the foreground
         nodes = ",".join(f"{name}={self.address(name)}" for name in self.nodes)
-        flags = [f"--snapshot-every={self.options['snapshot-every']}"]
-        flags += ["--strict"] if self.options["strict"] else []
+        flags = [f"--{name}={value}" for name, value in self.options.items()]
         return [self.python(node), "mydb_service.py", "--node", node, "--nodes", nodes, *flags]
 
     def data_dir(self, node: str) -> str:  # optional: for disk faults and power failures

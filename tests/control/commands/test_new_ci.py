@@ -143,7 +143,8 @@ def test_the_suite_leaves_to_the_project_what_that_sets(project: Path) -> None:
     assert new("--ci", "github", "--into", "db") == 0
     suite = Path("db/labrys-nightly.yaml")
     content = yaml.safe_load(suite.read_text())
-    assert (content["test"], list(content["matrix"])) == ({}, ["workload", "faults"])
+    assert content["test"] == {"patient_timeout": 15}
+    assert list(content["matrix"]) == ["workload", "faults"]
     suite.write_text("matrix: {faults: [kill]}")
     assert new("--ci", "gitlab", "--into", "db") == 0
     assert suite.read_text() == "matrix: {faults: [kill]}"

@@ -19,7 +19,7 @@ from labrys.control.spec._scenario.timing import is_under_load
 from labrys.control.spec.spec import Spec, rerun_command, resolve, to_yaml
 from labrys.control.store._files.digests import DIGESTS, Life, Mark, first_difference, read_digests
 from labrys.control.systems import example
-from labrys.control.systems.registry import SYSTEMS
+from labrys.control.systems.registry import SYSTEMS, find_system
 
 ETCD = {"system": "etcd", "env": "sim", "seed": 1}
 OWN = str(Path(__file__).parent / "native/registers.py")
@@ -68,7 +68,8 @@ def test_the_seed_draws_the_knobs_that_are_not_given():
 def test_the_swarm_gives_a_database_a_light_load_and_no_options_of_others(system):
     spec = resolve({**ETCD, "system": system})
     drawn = [vary(spec, seed, {"system", "workload"}) for seed in range(210, 245)]
-    assert all(one.faults and not one.system_options for one in drawn)
+    own = {*find_system(system).swarm_options(with_limits=True)}
+    assert all(one.faults and one.system_options.keys() <= own for one in drawn)
     # Pivots and bursts end soon, moves have no rate, and maintenance needs a heavy load.
     steady = [one for one in drawn if not (one.pivots or one.moves or is_under_load(one))]
     steady = [one for one in steady if one.fault_timing != "application"]
