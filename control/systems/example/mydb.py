@@ -16,7 +16,7 @@ class MyDb(ProcessSystem):  # `labrys docs own-system` explains each part
 
     def command(self, node: str) -> list[str]:  # runs in that home, in the foreground
         nodes = ",".join(f"{name}={self.address(name)}" for name in self.nodes)
-        flags = [f"--{name}={value}" for name, value in self.options.items()]
+        flags = [f"--{k}={v}" for k, v in self.options.items() if k in MyDb.option_defaults]
         return [self.python(node), "mydb_service.py", "--node", node, "--nodes", nodes, *flags]
 
     def data_dir(self, node: str) -> str:  # optional: for disk faults and power failures

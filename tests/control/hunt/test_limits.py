@@ -1,8 +1,10 @@
 """Hunts lower the limits for snapshots and logs, and say what to do if they saw no snapshot."""
 
 from pathlib import Path
+from typing import ClassVar
 
 import pytest
+from tests.control.run.loopback import LoopbackEnvironment
 from tests.whole_runs import labrys
 
 from labrys.control.commands.new import write
@@ -10,6 +12,7 @@ from labrys.control.errors import UsageError
 from labrys.control.hunt._search.coverage_summary import _SWARM_LINE
 from labrys.control.hunt.swarm import vary
 from labrys.control.spec.spec import resolve
+from labrys.control.systems.example.mydb import MyDb
 from labrys.control.systems.registry import find_system
 
 pytestmark = pytest.mark.usefixtures("assumed_kernel")
@@ -41,6 +44,14 @@ def test_first_seed_and_most_others_lower_the_limit_of_a_scaffold(tmp_path):
     assert limits[0] == 10
     assert limits.count(None) == 2
     assert {*limits} == {10, 100, None}
+
+
+def test_option_of_a_subclass_does_not_reach_the_example_service(tmp_path):
+    class Extended(MyDb):
+        option_defaults: ClassVar = {**MyDb.option_defaults, "own": 1}
+
+    command = Extended(LoopbackEnvironment(("n1",), tmp_path, print)).command("n1")
+    assert command[-2:] == ["--strict=False", "--snapshot-every=100000"]
 
 
 def test_limit_that_the_user_has_set_stays(tmp_path):
