@@ -14,7 +14,7 @@ _FROM_ARGUMENTS: Final = (TypeError, AttributeError, LookupError, OverflowError,
 _STAND_INS: Final = ("labrys.control.sim.own.guest", "labrys.control._transcript.socket_tap")
 """These modules replace parts of the standard library, and raise its errors on purpose."""
 PROMISING: Final = "labrys.control.systems.builtin._etcd."
-"""The assertions in these modules state what a database promises, as those of a user's file do."""
+"""Assertions in these modules check the database, like assertions in a user's system file."""
 
 
 def is_own_error(error: BaseException) -> bool:

@@ -52,7 +52,7 @@ def lines(
         "strategies": ", ".join(f"{name} {n}" for name, n in _by_count(covered.strategies)),
         "faults": _faults(covered) or "none",
         "pairs": _pairs(covered, subject),
-        "traffic": "; ".join(_meetings(kind, covered, subject) for kind in covered.commands),
+        "traffic": "; ".join(_traffic(kind, covered, subject) for kind in covered.commands),
         "requests": _places({**covered.places, events.MAINTENANCE: files.maintenance}),
         **{
             _ACTIVITIES[activity][0]: _places({"": places})
@@ -208,7 +208,7 @@ def _pairs(covered: Covered, subject: Subject | None) -> str:
     return f"{text}; not yet: {', '.join(missed[:_NAMED_MAX])}{more}" if missed else text
 
 
-def _meetings(command: str, covered: Covered, subject: Subject | None) -> str:
+def _traffic(command: str, covered: Covered, subject: Subject | None) -> str:
     """Say which faults a command among the writes has met, and which usual ones it has not."""
     met = covered.commands[command]
     text = f"{command} met {', '.join(f'{kind} {n}' for kind, n in _by_count(met)) or 'no fault'}"

@@ -149,7 +149,7 @@ class WithCommands(Generator, frozen=True):
         return cls(child, commands, is_write, _Turns())
 
     def op(self, ctx: Context) -> Step | None:
-        """Return the next op of `child` if it has one, and otherwise that of a command."""
+        """Return the child's next op. If none is due, start or end a command."""
         if (step := self.child.op(self._without_commands(ctx))) is None:
             return None
         op, here = step[0], replace(self, child=step[1])
@@ -164,7 +164,7 @@ class WithCommands(Generator, frozen=True):
         return assign(ctx, command), here
 
     def update(self, ctx: Context, event: Op) -> Generator:
-        """Count the acknowledged writes, and show `child` all events but those of commands."""
+        """Count acknowledged writes, and pass every event except command events to `child`."""
         turns = self.turns
         if turns.unseen and not event.is_client:
             turns.unseen, turns.steps = turns.unseen - 1, turns.steps + 1

@@ -146,7 +146,7 @@ class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True
         return replace(self, until_file=None, file_of=None, during=None, crash=None)
 
     def with_commands(self, kinds: Collection[str]) -> "Move":
-        """Return the move with only those of its commands that are of these kinds."""
+        """Return a copy of the move that keeps only commands of these kinds."""
         commands = tuple(kind for kind in self.commands if kind in kinds)
         return replace(
             self, commands=commands, commands_first=self.commands_first and bool(commands)
