@@ -4,8 +4,7 @@ The operations still come from the workload's generator, so every workload works
 wanted and the generator offers a read, it is told that the read has failed, and is asked again.
 """
 
-import statistics
-from collections import Counter, deque
+from collections import Counter
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any, Final, NamedTuple
@@ -17,8 +16,9 @@ from labrys.checkers.run.errors import _is_answer
 from labrys.checkers.run.stats import OK_MIN
 from labrys.control.clients.interpreter import _completed, _past_deadline
 from labrys.control.clients.worker import ByClient
+from labrys.control.sim._moves.latency import Latency
 from labrys.control.sim.base_machine import BaseMachine
-from labrys.control.sim.simulator import MS_NS, SECOND_NS, World
+from labrys.control.sim.simulator import SECOND_NS, World
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec._scenario.timing import workload_operations
 from labrys.workloads import generator
@@ -31,8 +31,6 @@ _HASTY_LATENCIES: Final = 50
 _USUAL_EVERY: Final = 3
 """The interval between the workers of a node that have the usual timeout. The others are hasty,
 unless they are patient."""
-_LATENCY_MIN_NS: Final = MS_NS
-_LATENCIES_KEPT: Final = 9
 _OFFERS_MAX: Final = 8
 """How many operations of the wrong sort are turned down before one is sent anyway."""
 
@@ -92,13 +90,11 @@ class Load:
         self._outwaiting: set[int] = set()
         """The patient workers that have waited for longer than `op_timeout`. The moves go on as if
         their operations had timed out."""
-        self._latencies_ns: deque[int] = deque(maxlen=_LATENCIES_KEPT)
+        self._latency = Latency()
         self._move = 0
         self.context = wiring.context
         self.is_exhausted = False
         """Whether the workload has no more operations."""
-        self.latency_ns = _LATENCY_MIN_NS
-        """How long a write usually takes."""
         self.is_slowed = False
         """Whether a fault may be slowing the writes down, so that their latency does not count."""
         self.writer: str | None = None
@@ -117,6 +113,11 @@ class Load:
         """The node that answered last, unless it has failed since."""
         self.reads = self.writes = self.refused_writes = 0
         """How many were answered. A write can be refused because of the data, as a cas can."""
+
+    @property
+    def latency_ns(self) -> int:
+        """How long a write usually takes."""
+        return self._latency.ns
 
     @property
     def answers(self) -> int:
@@ -244,7 +245,7 @@ class Load:
     def _connection(self, worker: int, node: str) -> _Connection:
         def make() -> Client:
             timeout_s = self._timeout_s(worker)
-            if worker in self._hasty and self._latencies_ns:
+            if worker in self._hasty and self._latency.is_measured:
                 timeout_s = min(timeout_s, _HASTY_LATENCIES * self.latency_ns / SECOND_NS)
             return self._wiring.client(node, timeout_s=timeout_s)
 
@@ -292,5 +293,4 @@ class Load:
             self.writes += 1
             self.writer = node
             if flight.is_alone and not self.is_slowed:
-                self._latencies_ns.append(completion.time - flight.op.time)
-                self.latency_ns = max(statistics.median_low(self._latencies_ns), _LATENCY_MIN_NS)
+                self._latency.add(completion.time - flight.op.time)

@@ -1,0 +1,32 @@
+"""How long a write usually takes. Moves measure their waits and their slow disks in this unit."""
+
+import statistics
+from collections import deque
+from typing import Final
+
+from labrys.control.sim.simulator import MS_NS
+
+_KEPT: Final = 9
+_JUMP_MAX: Final = 10
+"""A median that grows by more than this factor at once consists of waits for elections. Some stores
+keep a write until they have a leader, and many moves have only that one write."""
+
+
+class Latency:
+    """The median of the recent writes."""
+
+    def __init__(self) -> None:
+        self.ns = MS_NS
+        self._recent_ns: deque[int] = deque(maxlen=_KEPT)
+
+    @property
+    def is_measured(self) -> bool:
+        """Whether it has seen a write."""
+        return bool(self._recent_ns)
+
+    def add(self, taken_ns: int) -> None:
+        """Take the duration of a write into account."""
+        self._recent_ns.append(taken_ns)
+        median_ns = max(statistics.median_low(self._recent_ns), MS_NS)
+        if len(self._recent_ns) < _KEPT or median_ns <= _JUMP_MAX * self.ns:
+            self.ns = median_ns
