@@ -19,7 +19,7 @@ class HasLimits(ProcessSystem):
     @classmethod
     def swarm_options(cls, *, with_limits: bool) -> Mapping[str, tuple[Option, ...]]:
         """Return low limits for snapshots and logs."""
-        return {name: its for name, its in cls._limits.items() if name in cls.option_defaults}
+        return cls._limits
 
     @classmethod
     def parse_options(cls, options: Mapping[str, Option]) -> dict[str, Option]:

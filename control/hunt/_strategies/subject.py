@@ -128,9 +128,12 @@ class Subject:
 
     @cached_property
     def swarm_options(self) -> Mapping[str, tuple[Option, ...]]:
-        """The values for each option of the system, without those that its version lacks."""
+        """The values for each option, without those that a subclass or a version lacks."""
         spec, options = self.spec, self.scenario.system.swarm_options(with_limits=True)
         system = next(iter(classes_of(self.scenario.system).values()), self.scenario.system)
+        inherited = {name for it in system.__mro__ for name in getattr(it, "option_defaults", ())}
+        dropped = inherited.difference(system.option_defaults)
+        options = {name: options[name] for name in options if name not in dropped}
         if not issubclass(system, HasLimits):
             return options
         if spec.services:  # The containers have their own commands.

@@ -33,7 +33,8 @@ def test_limits_are_options_that_keep_the_program_s_default(name):
     assert limits
     for option, values in limits.items():
         assert system.parse_options({})[option] == 0
-        assert system.parse_options({option: values[0]})[option] == values[0] > 0
+        value = next(filter(None, values))
+        assert system.parse_options({option: value})[option] == value > 0
         with pytest.raises(UsageError, match="must be above 0"):
             system.parse_options({option: -1})
 
@@ -52,6 +53,14 @@ def test_option_of_a_subclass_does_not_reach_the_example_service(tmp_path):
 
     command = Extended(LoopbackEnvironment(("n1",), tmp_path, print)).command("n1")
     assert command[-2:] == ["--strict=False", "--snapshot-every=100000"]
+
+
+@pytest.mark.parametrize("base", ["example.mydb.MyDb", "builtin.consul.Consul"])
+def test_subclass_with_other_options_gets_no_limit_of_its_base(tmp_path, base):
+    module = f"labrys.control.systems.{base.rpartition('.')[0]}"
+    text = f"class Own(labrys.control.systems.{base}):\n    option_defaults = {{'version': None}}\n"
+    (tmp_path / "own.py").write_text(f"import {module}\n\n{text}")
+    assert options_of(tmp_path / "own.py", nodes=3) == [{}] * 10
 
 
 def test_limit_that_the_user_has_set_stays(tmp_path):
