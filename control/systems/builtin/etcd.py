@@ -84,8 +84,8 @@ class Etcd(PackagedSystem, HasLimits):
     _limits: ClassVar = {
         "snapshot-count": (10, 25, 100),
         "snapshot-catchup-entries": (5, 5, 20),
-        "compaction-batch-limit": (10, None),
-        "progress-notify-ms": (500, None),
+        "compaction-batch-limit": (10, 1, None),
+        "progress-notify-ms": (0, 0, 500),  # not in the first seed; see `Known.has_progress`
     }
     rejoins_empty = True
     harmless_logs: ClassVar[Sequence[str]] = (
@@ -239,7 +239,8 @@ class Etcd(PackagedSystem, HasLimits):
     def _known(self) -> "Known":
         from labrys.control.systems.builtin._etcd.gateway import Known
 
-        return Known(has_other_users=self.data_outlives_runs)
+        has_progress = bool(self.options.get("progress-notify-ms"))
+        return Known(has_other_users=self.data_outlives_runs, has_progress=has_progress)
 
     def health(self, node: str) -> str | None:
         """Write through the member."""

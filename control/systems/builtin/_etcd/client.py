@@ -28,8 +28,10 @@ _LEASE_TTL_S: Final = 10**9
 """No lease expires, however much time a test lets pass."""
 _WATCHES_MAX: Final = 4
 """For each member."""
-_OFFSETS: Final = (None, -30, -8, -2, 0, 1, 5, 40)
-"""Where a watch starts, relative to the newest revision. None lets the member choose."""
+_NOW, _OLDEST = "now", "oldest"
+_STARTS: Final = (_NOW, _OLDEST, _OLDEST, _OLDEST, -8, -2, 0, 1, 5, 40, 400)
+"""Where a watch starts. A number is relative to the newest revision. The oldest one is where a
+client resumes after a compaction."""
 
 
 def _steps(rng: random.Random) -> dict[str, str]:
@@ -132,24 +134,30 @@ class Revisions(Gateway):
         revisions = (its for _, its in groupby(own, itemgetter("revision")))
         return [each for its in revisions for each in sorted(its, key=itemgetter("name"))]
 
-    @invariant(offset=_OFFSETS, asks_progress=(False, True))
-    def follow(self, offset: int | None, asks_progress: bool) -> None:
-        """Check the member's open watches, and open another. A compacted one is resumed."""
-        with self.known.lock:
-            unchecked, watches = self.known.watches.pop(self.node, []), list[Watch]()
-        start = 0 if offset is None else max(2, self.known.newest + offset)
+    @invariant(start=_STARTS, asks_progress=(False, True))
+    def follow(self, start: int | str, asks_progress: bool) -> None:
+        """Check the member's open watches, and open another."""
+        known = self.known
+        with known.lock:
+            unchecked, watches = known.watches.pop(self.node, []), list[Watch]()
         try:
             while unchecked:
                 if (watch := unchecked.pop(0)).check():
                     watches.append(watch)
-                start = watch.compacted_at or start
             if len(watches) >= _WATCHES_MAX:  # The oldest ones stay, since they meet most faults.
-                watches.pop(-1 if offset else 0).close()
-            watches.append(Watch(self, start, asks_progress=asks_progress))
+                watches.pop(0 if start in (_NOW, 0) else -1).close()
+            asks_progress &= known.has_progress
+            watches.append(Watch(self, self._revision_at(start), asks_progress=asks_progress))
         finally:
-            with self.known.lock:
-                self.known.watches.setdefault(self.node, []).extend([*watches, *unchecked])
+            with known.lock:
+                known.watches.setdefault(self.node, []).extend([*watches, *unchecked])
         self.linearizable("kv/range", _keys(_MARKER))  # A member that is cut off must not pass.
+
+    def _revision_at(self, start: int | str) -> int:
+        if start == _NOW:
+            return 0
+        known = self.known
+        return max(2, known.compacted if start == _OLDEST else known.newest + int(start))
 
     def _compacted(self, revision: int) -> DefiniteError:
         """Return the refusal for a revision that the member no longer has."""

@@ -24,7 +24,9 @@ _REFUSALS: Final = {
 class Known:
     """The facts about the whole cluster, which no model of a single folder can hold."""
 
-    def __init__(self, *, has_other_users: bool) -> None:
+    def __init__(self, *, has_other_users: bool, has_progress: bool = False) -> None:
+        self.has_progress = has_progress
+        """Whether the test has progress notifications. Their bugs come early, and hide others."""
         self.lock = threading.Lock()
         self.newest = 1
         """The highest revision in a linearizable response."""

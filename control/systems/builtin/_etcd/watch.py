@@ -23,8 +23,6 @@ class Watch:
         """Watch from the revision `start` on. With 0, watch from now on."""
         self._known: Known = gateway.known
         self._start = self._expected = start
-        self.compacted_at: int | None = None
-        """The oldest revision that the member still has, if it has ended the watch for that."""
         wanted = {**_ALL_KEYS, "start_revision": start, "prev_kv": True, "progress_notify": True}
         progress: list[dict[str, Any]] = [{"progress_request": {}}] * asks_progress
         self._stream = gateway.stream("POST", "/v3/watch", {"create_request": wanted}, *progress)
@@ -45,8 +43,7 @@ class Watch:
         self._stream.close()
 
     def _take(self, message: Mapping[str, Any]) -> bool:
-        if message.get("compact_revision"):
-            self.compacted_at = oldest = int(message["compact_revision"])
+        if oldest := int(message.get("compact_revision", 0)):
             requested = self._known.may_be_compacted
             assert oldest <= requested, "a watch lost revisions that nobody had compacted"
         elif message.get("created"):
@@ -56,7 +53,7 @@ class Watch:
                 self._take_revision(revision, [*events])
         elif not message.get("canceled") and self._start:
             self._take_progress(int(message["header"]["revision"]))
-        return not (message.get("canceled") or self.compacted_at)
+        return not (message.get("canceled") or oldest)
 
     def _take_progress(self, revision: int) -> None:
         start, expected = self._start, self._expected

@@ -37,13 +37,23 @@ def test_member_is_removed_and_returns(tmp_path, words):
     assert results["checkers"]["coverage"]["data"]["kinds"]["membership"]["bit"] >= 1
 
 
-def test_old_etcd_breaks_a_promise_of_watches_and_the_model_accepts_all_else(tmp_path):
+@pytest.mark.parametrize(
+    ("words", "said"),
+    [
+        ((), "its first revision"),
+        (
+            ("--faults", "none", "--system-option", "progress-notify-ms=500"),
+            "progress notification",
+        ),
+        (("--faults", "none"), "verdict VALID"),
+    ],
+    ids=["compaction", "progress", "neither"],
+)
+def test_old_etcd_breaks_promises_of_watches(tmp_path, words, said):
     spec = tmp_path / "spec.yaml"
     spec.write_text(COMPACTING)
-    done, results = run(tmp_path, str(spec), "--system-option", "version=3.5.1")
-    assert done.returncode == 1, done.stdout + done.stderr
-    assert "a progress notification" in done.stdout
-    assert results["checkers"]["linearizable"]["verdict"] == "valid"
+    done, _ = run(tmp_path, str(spec), "--system-option", "version=3.5.1", *words)
+    assert said in done.stdout, done.stdout + done.stderr
 
 
 @pytest.mark.parametrize(
