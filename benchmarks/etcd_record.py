@@ -24,8 +24,11 @@ from benchmarks._measuring.running import each
 
 from labrys.control.systems.builtin.etcd import Etcd
 
-_LOSS: Final = "agreement:divergence|linearizable:|the-revision-went-back"
+_DIVERGENCE: Final = "agreement:divergence"
+_LOSS: Final = f"{_DIVERGENCE}|linearizable:|the-revision-went-back"
 _FIRST_REVISION: Final = "a-watch-(skipped|lost-a-part-of)-its-first-revision"
+_LOST_RENAME: Final = re.compile(r'"what":"older"[^}]*\.snap\.db"')
+"""A bug that no release fixes, and that has the symptoms of several rows; see the track record."""
 
 
 class Row(NamedTuple):
@@ -38,6 +41,8 @@ class Row(NamedTuple):
     """A pattern for the name of a failure."""
     logged: str = ""
     """A pattern that the log of some member must match too."""
+    not_logged: str | None = None
+    """A pattern that no log may match, since it points to another row."""
     nodes: int | None = None
 
     def may_explain(self, run: Run) -> bool:
@@ -48,16 +53,17 @@ class Row(NamedTuple):
         """Whether a stored run has all of this bug's symptoms."""
         if not run.path or not self.may_explain(run):
             return False
-        logs = (log.read_text(errors="replace") for log in run.path.glob("nodes/*/log"))
-        is_logged = any(re.search(self.logged, log) for log in logs)
-        return is_logged and self.nodes in (None, run.spec()["nodes"])
+        losses = "".join(path.read_text() for path in run.path.glob("losses.jsonl"))
+        logs = "".join(log.read_text(errors="replace") for log in run.path.glob("nodes/*/log"))
+        if _LOST_RENAME.search(losses) or (self.not_logged and re.search(self.not_logged, logs)):
+            return False
+        return bool(re.search(self.logged, logs)) and self.nodes in (None, run.spec()["nodes"])
 
 
 ROWS: Final = (
-    Row("13766 crash under load", "3.5.1", "3.5.16", "agreement:divergence"),
+    Row("13766 crash under load", "3.5.1", "3.5.16", _DIVERGENCE, not_logged="defragmenting"),
     Row("14370 single node loses a write", "3.4.16", "3.4.23", _LOSS, nodes=1),
-    Row("14571 enabling auth", "3.4.16", "3.4.23", _LOSS, "enabled authentication"),
-    Row("14685 crash during defrag", "3.5.1", "3.5.16", "agreement:divergence", "defragmenting"),
+    Row("14685 crash during defrag", "3.5.1", "3.5.16", _DIVERGENCE, "defragmenting"),
     Row("15220 progress overtakes events", "3.4.23", "3.5.16", "notification-overtook-events"),
     Row("15271 watch goes back in time", "3.4.23", "3.5.16", "repeated-or-split-a-revision"),
     Row("17529 starved watch loses events", "3.4.23", "3.5.16", "a-watch-skipped-a-revision"),
@@ -69,6 +75,8 @@ ROWS: Final = (
     Row("20271 panic about a page", "3.5.16", "3.5.30", "logs:", "Page expected to be"),
     Row("20418 stale read after a pause", "3.5.16", "3.5.30", "stale|the-revision-went-back"),
 )
+OUT_OF_REACH: Final = {"14571 enabling auth": "no client enables authentication"}
+"""These rows are available, and count as missed without a hunt."""
 UNAVAILABLE: Final = {
     "17247 duplicated event": "it was never in a release",
     "18055 panic after two snapshots": "no release is known to fix it",
@@ -171,6 +179,8 @@ def main(arguments: Sequence[str]) -> int:
             print(f"{row.name}: not hunted without --program for {', '.join(sorted(missing))}")
         elif row.broken in (options.release or [row.broken]):
             by_release.setdefault(row.broken, []).append(row)
+    for name, why in OUT_OF_REACH.items():
+        print(f"{name}: missed, because {why}")
     for name, why in UNAVAILABLE.items():
         print(f"{name}: not available, because {why}")
 
@@ -188,7 +198,9 @@ def main(arguments: Sequence[str]) -> int:
             print("\n".join(_lines(by_release[release], found, runs)))
     finally:
         hunted = sum(map(len, by_release.values()))
-        print(f"Of {hunted} rows, found by first seed: {', '.join(map(str, counts.values()))}")
+        print(
+            f"Of {hunted} hunted rows, found by first seed: {', '.join(map(str, counts.values()))}"
+        )
     return 0
 
 
