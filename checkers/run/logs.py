@@ -218,6 +218,9 @@ class LogPatterns:
             return "its log says that it exited on purpose"
         if life.fatal is not None and self._reader.is_harmless(life.fatal):
             return "its last error is declared harmless in the system's class"
+        is_leaving = f"{OWN_FAULT}:membership" in end.during and not life.reports
+        if is_leaving and any(map(self._reader.is_harmless, life.last_lines)):
+            return "it was being removed, and its last words are declared harmless"
         return None
 
 

@@ -102,6 +102,7 @@ def test_a_silent_end_is_a_crash_although_the_process_was_started_again(code, ho
 
 ERRORS = {"failed": 2, "lives": [2, 3], "age_ms": 4000}
 LATE = ended(1, life=3, age_ms=20_000)
+LEFT = ended(2, "own-fault:membership")
 
 
 @pytest.mark.parametrize(
@@ -116,6 +117,8 @@ LATE = ended(1, life=3, age_ms=20_000)
         ([ended(134, "set-up")], ["a.c:1: Assertion `x' failed.", ended(134, "set-up")], {}),
         ([ended(KILL, "oom")], [ended(KILL)], {"faults": fault("oom", {"oom_kills": 1})}),
         ([ended(KILL, "own-fault:x")], [ended(134, "own-fault:x")], {}),
+        ([GO_CRASH, LEFT], [GO_CRASH, ended(2)], {"harmless": ["no room"]}),
+        ([GO_CRASH, LEFT], [GO_CRASH.replace("room", "log"), LEFT], {"harmless": ["no room"]}),
         ([ended(BUS, life=2)], [ended(BUS, life=1)], {"faults": fault("disk", ERRORS)}),
         ([ended(ABRT, life=2)], [ended(SEGV, life=2)], {"faults": fault("disk", ERRORS)}),
         ([ended(ABRT)], [ended(SEGV)], {"faults": fault("corrupt", {"life": 1})}),
