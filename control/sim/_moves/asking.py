@@ -101,13 +101,13 @@ class Asking:
         """Give a leader that is cut off writes that it cannot replicate, unless it refuses them."""
         load = self._load
         load.send(leader, is_write=True, is_hasty=move.hasty)
-        self._wait_for(lambda: not load.open[leader], 2 * load.latency_ns)
+        self._wait_for(lambda: not load.open[leader], 2 * load.latency.ns)
         if move.burst > 1 and (load.open[leader] or load.server == leader):
             for _ in range(move.burst - 1):
                 if load.has_few_workers:
                     self._wait_for(lambda: load.is_idle, self.long_wait_ns)
                 load.send(leader, is_write=True, is_hasty=True)
-            self._wait_for(lambda: False, move.burst * load.latency_ns // 2)
+            self._wait_for(lambda: False, move.burst * load.latency.ns // 2)
         load.begin_move()  # what that node has answered is no service of the majority
 
     def await_change(self, has_ended: Callable[[], bool], *, until_step: bool) -> None:
@@ -213,7 +213,7 @@ class Asking:
         has_stepped = is_news and stepped_ns > self._asked_ns
         due_ns = self._asked_ns + self._poll_ns
         if has_stepped:
-            due_ns = stepped_ns + round(_QUIET_LATENCIES * load.latency_ns)
+            due_ns = stepped_ns + round(_QUIET_LATENCIES * load.latency.ns)
         if now_ns >= due_ns:
             self._turns, self._asked_ns = self._in_order(move, nodes), now_ns
             self._is_hasty = move.hasty and has_stepped  # a poll finds even a slow server
@@ -235,7 +235,7 @@ class Asking:
 
     @property
     def _exchange_ns(self) -> int:
-        return EXCHANGE_LATENCIES * self._load.latency_ns
+        return EXCHANGE_LATENCIES * self._load.latency.ns
 
     @property
     def _poll_ns(self) -> int:

@@ -90,7 +90,7 @@ class Load:
         self._outwaiting: set[int] = set()
         """The patient workers that have waited for longer than `op_timeout`. The moves go on as if
         their operations had timed out."""
-        self._latency = Latency()
+        self.latency = Latency()
         self._move = 0
         self.context = wiring.context
         self.is_exhausted = False
@@ -113,11 +113,6 @@ class Load:
         """The node that answered last, unless it has failed since."""
         self.reads = self.writes = self.refused_writes = 0
         """How many were answered. A write can be refused because of the data, as a cas can."""
-
-    @property
-    def latency_ns(self) -> int:
-        """How long a write usually takes."""
-        return self._latency.ns
 
     @property
     def answers(self) -> int:
@@ -245,8 +240,8 @@ class Load:
     def _connection(self, worker: int, node: str) -> _Connection:
         def make() -> Client:
             timeout_s = self._timeout_s(worker)
-            if worker in self._hasty and self._latency.is_measured:
-                timeout_s = min(timeout_s, _HASTY_LATENCIES * self.latency_ns / SECOND_NS)
+            if worker in self._hasty and self.latency.is_measured:
+                timeout_s = min(timeout_s, _HASTY_LATENCIES * self.latency.ns / SECOND_NS)
             return self._wiring.client(node, timeout_s=timeout_s)
 
         return _Connection(make, self._is_read, sleep=lambda seconds: None)
@@ -293,4 +288,4 @@ class Load:
             self.writes += 1
             self.writer = node
             if flight.is_alone and not self.is_slowed:
-                self._latency.add(completion.time - flight.op.time)
+                self.latency.add(completion.time - flight.op.time)

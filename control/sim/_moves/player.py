@@ -115,7 +115,7 @@ class Player:
     def play(self, listed: Sequence[Move], judge: Callable[[], None]) -> Played:
         """Play until the last move, the time limit, a crash, or a cluster that is stuck."""
         faults = self._faults
-        self._watcher.begin(Move(), self._majority, self._load.latency_ns)
+        self._watcher.begin(Move(), self._majority, self._load.latency)
         is_well = self._asking.warm_up(self._askable)
         self._last_leader = self._leader
         left = self._with_extra_moves(listed)
@@ -173,7 +173,7 @@ class Player:
         faults.undo(*later)
         self._weaken(move, leader)
         self._load.begin_move()
-        self._watcher.begin(move, self._majority, self._load.latency_ns)
+        self._watcher.begin(move, self._majority, self._load.latency)
         if move.burst and leader in self._minority and leader in self._scenario.client_nodes:
             self._asking.burst(move, str(leader))
         faults.at = at_step
@@ -300,7 +300,7 @@ class Player:
         self._majority = [*self._members]
         self._env.network._hurry()
         self._load.begin_move()
-        self._watcher.begin(Move(), self._majority, self._load.latency_ns)
+        self._watcher.begin(Move(), self._majority, self._load.latency)
         self._commanding.begin(Move())
         nodes, patience_ns = self._askable, self._asking.long_wait_ns
         is_serving = self._asking.until_written(Move(), nodes, first=nodes, patience_ns=patience_ns)
@@ -347,7 +347,7 @@ class Player:
 
     def _weaken(self, move: Move, leader: str | None) -> None:
         """Begin the conditions of a move, and the fault that it has `also`."""
-        faults, latency_s = self._faults, self._load.latency_ns / SECOND_NS
+        faults, latency_s = self._faults, self._load.latency.ns / SECOND_NS
         hit = self._held.begin(move, partial(self._targets, leader), latency_s)
         self._recovered = hit or self._recovered
         self._deposed = leader if LEADERSHIP in self._held.begun else None

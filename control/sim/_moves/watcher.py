@@ -20,6 +20,7 @@ from labrys.control.nemesis._timing import events
 from labrys.control.nemesis._timing.moves import OTHER, PIVOT, STEP, UNFLUSHED, Move
 from labrys.control.nemesis._timing.passed import Passed
 from labrys.control.sim._moves.crash_places import CrashPlaces
+from labrys.control.sim._moves.latency import Latency
 from labrys.control.sim.base_machine import BaseMachine, Hold
 from labrys.control.sim.kernel._programs.observer import Observer
 from labrys.control.sim.kernel._programs.process import GuestProcess
@@ -72,7 +73,7 @@ class Watcher(Observer):
         """The likeliest leader, with its process."""
         self._broadcast_ns = 0
         """When a node last sent to several peers at once."""
-        self._reset(Move(), (), 0)
+        self._reset(Move(), (), Latency())
 
     @property
     def leader(self) -> str | None:
@@ -86,9 +87,9 @@ class Watcher(Observer):
         node, process = self._leading
         return node if node in self._majority and self._machines[node].process is process else None
 
-    def begin(self, move: Move, majority: Sequence[str], latency_ns: int) -> None:
+    def begin(self, move: Move, majority: Sequence[str], latency: Latency) -> None:
         """Let all nodes continue, and look for the end of a move. The pivot is the first node."""
-        self._reset(move, majority, latency_ns)
+        self._reset(move, majority, latency)
         self._places.begin(move)
         self.adopt()
 
@@ -103,7 +104,7 @@ class Watcher(Observer):
 
     def end(self) -> None:
         """Let all nodes continue unobserved."""
-        self.begin(Move(), (), 0)
+        self.begin(Move(), (), Latency())
         for machine in self._machines.values():
             if isinstance(machine.process, GuestProcess):
                 machine.process.observe(None)
@@ -125,15 +126,15 @@ class Watcher(Observer):
         """Let the current move no longer end early."""
         self._move = Move()
 
-    def _reset(self, move: Move, majority: Sequence[str], latency_ns: int) -> None:
-        self._move, self._majority, self._latency_ns = move, majority, latency_ns
+    def _reset(self, move: Move, majority: Sequence[str], latency: Latency) -> None:
+        self._move, self._majority, self._latency_ns = move, majority, latency.ns
         self._changed: set[str] = set()
         """The nodes that have changed files since their last message to a peer."""
         self._caller: str | None = None
         self.sent = self._heard = 0
         """How many steps the exchange has, and how many of them were not the caller's."""
         self.wants_files = move.sees_files
-        self.operation_ns = latency_ns // 2 if move.slow_files else 0
+        self.operation_ns = latency.slow_file_ns if move.slow_files else 0
         self.stop: Stop | None = None
         self.is_ending = False
         """Whether a stop is about to come, which the move has to wait for."""

@@ -4,11 +4,15 @@ from labrys.control.sim._moves.latency import Latency
 from labrys.control.sim.simulator import MS_NS
 
 
-def latency_ms(*writes_ms):
+def after(*writes_ms):
     latency = Latency()
     for taken_ms in writes_ms:
         latency.add(taken_ms * MS_NS)
-    return latency.ns // MS_NS
+    return latency
+
+
+def latency_ms(*writes_ms):
+    return after(*writes_ms).ns // MS_NS
 
 
 def test_writes_that_waited_for_elections_do_not_count():
@@ -21,3 +25,8 @@ def test_store_that_becomes_slower_is_followed():
 
 def test_fast_first_write_does_not_decide():
     assert latency_ms(0, 50, 50, 50) == 50
+
+
+def test_slow_files_follow_a_slow_store_but_not_its_retries():
+    assert after(200, 200, 200).slow_file_ns == 100 * MS_NS
+    assert after(4, 200, 200).slow_file_ns == 20 * MS_NS
