@@ -27,6 +27,8 @@ from labrys.control.systems.builtin.etcd import Etcd
 _DIVERGENCE: Final = "agreement:divergence"
 _LOSS: Final = f"{_DIVERGENCE}|linearizable:|the-revision-went-back"
 _FIRST_REVISION: Final = "a-watch-(skipped|lost-a-part-of)-its-first-revision"
+_OLD: Final = ("3.4.16", "3.5.1")
+_OLDER: Final = (*_OLD, "3.4.23")
 _LOST_RENAME: Final = re.compile(r'"what":"older"[^}]*\.snap\.db"')
 """A bug that no release fixes, and that has the symptoms of several rows; see the track record."""
 
@@ -44,6 +46,8 @@ class Row(NamedTuple):
     not_logged: str | None = None
     """A pattern that no log may match, since it points to another row."""
     nodes: int | None = None
+    also: Sequence[str] = ()
+    """Other broken releases, in which no other row has the same symptom."""
 
     def may_explain(self, run: Run) -> bool:
         """Whether a run has this bug's symptom, as far as its failures show."""
@@ -64,14 +68,14 @@ ROWS: Final = (
     Row("13766 crash under load", "3.5.1", "3.5.16", _DIVERGENCE, not_logged="defragmenting"),
     Row("14370 single node loses a write", "3.4.16", "3.4.23", _LOSS, nodes=1),
     Row("14685 crash during defrag", "3.5.1", "3.5.16", _DIVERGENCE, "defragmenting"),
-    Row("15220 progress overtakes events", "3.4.23", "3.5.16", "notification-overtook-events"),
-    Row("15271 watch goes back in time", "3.4.23", "3.5.16", "repeated-or-split-a-revision"),
-    Row("17529 starved watch loses events", "3.4.23", "3.5.16", "a-watch-skipped-a-revision"),
+    Row("15220 progress overtakes events", "3.4.23", "3.5.16", "overtook-events", also=_OLD),
+    Row("15271 watch goes back in time", "3.4.23", "3.5.16", "repeated-or-split", also=_OLD),
+    Row("17529 starved watch loses events", "3.4.23", "3.5.16", "skipped-a-revision", also=_OLD),
     Row("17780 crash during compaction", "3.4.23", "3.5.16", _LOSS, "resume scheduled compaction"),
-    Row("18089 compaction drops a delete", "3.4.23", "3.5.30", _FIRST_REVISION),
+    Row("18089 compaction drops a delete", "3.4.23", "3.5.30", _FIRST_REVISION, also=_OLD),
     Row("19179 watch at the compaction", "3.5.16", "3.5.30", _FIRST_REVISION),
-    Row("20221 early notification", "3.5.16", "3.5.30", "notification-came-before-the-start"),
-    Row("20221 early event", "3.5.16", "3.5.30", "an-event-came-before-the-start"),
+    Row("20221 early notification", "3.5.16", "3.5.30", "notification-came-before", also=_OLDER),
+    Row("20221 early event", "3.5.16", "3.5.30", "an-event-came-before", also=_OLDER),
     Row("20271 panic about a page", "3.5.16", "3.5.30", "logs:", "Page expected to be"),
     Row("20418 stale read after a pause", "3.5.16", "3.5.30", "stale|the-revision-went-back"),
 )
@@ -107,19 +111,24 @@ class Found(NamedTuple):
 
 
 def search(
-    releases: Releases, rows: Sequence[Row], seed: int, budget_s: float, runs_dir: Path
+    releases: Releases,
+    release: str,
+    rows: Sequence[Row],
+    seed: int,
+    budget_s: float,
+    runs_dir: Path,
 ) -> tuple[dict[Row, Found], list[Run]]:
-    """Hunt the release that these rows share, until all are found or the budget is used up.
+    """Hunt a release until the budget is used up, or no row that names it as `broken` is left.
 
     After a failure, a new hunt continues from the next seed. Fixed releases are not charged.
     """
-    release = rows[0].broken
+    own = {row for row in rows if row.broken == release}
     words = ["--system", "etcd"]
     words += [f"--system-option={k}={v}" for k, v in releases.options(release).items()]
     found: dict[Row, Found] = {}
     runs: list[Run] = []
     cpu_s = 0.0
-    while cpu_s < budget_s and len(found) < len(rows):
+    while cpu_s < budget_s and not own.issubset(found):
         hunt = releases.rig(release).hunt(words, seed, budget_s - cpu_s, runs_dir, is_endless=False)
         runs += hunt.runs
         cpu_s += hunt.cpu_s
@@ -179,6 +188,9 @@ def main(arguments: Sequence[str]) -> int:
             print(f"{row.name}: not hunted without --program for {', '.join(sorted(missing))}")
         elif row.broken in (options.release or [row.broken]):
             by_release.setdefault(row.broken, []).append(row)
+    hunted = [row for rows in by_release.values() for row in rows]
+    for release, rows in by_release.items():
+        rows += [row for row in hunted if release in row.also]
     for name, why in OUT_OF_REACH.items():
         print(f"{name}: missed, because {why}")
     for name, why in UNAVAILABLE.items():
@@ -187,20 +199,18 @@ def main(arguments: Sequence[str]) -> int:
     def searched(task: tuple[int, str]) -> tuple[dict[Row, Found], list[Run]]:
         first, release = task
         folder = options.runs_dir / release
-        return search(releases, by_release[release], first, options.cpu_seconds, folder)
+        return search(releases, release, by_release[release], first, options.cpu_seconds, folder)
 
-    counts = dict.fromkeys(firsts, 0)
+    shown: dict[int, set[Row]] = {first: set() for first in firsts}
     try:
         tasks = [*product(firsts, by_release)]
         for (first, release), (found, runs) in each(searched, tasks, options.jobs):
-            counts[first] += len(found)
+            shown[first].update(found)
             print(f"etcd {release} from seed {first}: {verdicts(runs)}")
             print("\n".join(_lines(by_release[release], found, runs)))
     finally:
-        hunted = sum(map(len, by_release.values()))
-        print(
-            f"Of {hunted} hunted rows, found by first seed: {', '.join(map(str, counts.values()))}"
-        )
+        counts = ", ".join(str(len(rows)) for rows in shown.values())
+        print(f"Of {len(hunted)} hunted rows, found in some release, by first seed: {counts}")
     return 0
 
 
