@@ -16,6 +16,7 @@ import argparse
 import json
 import logging
 import threading
+import time
 from collections.abc import Mapping
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
@@ -54,6 +55,17 @@ class Store(SyncObj):  # type: ignore[misc]  # its type is not known
             connectionRetryTime=0.5,
         )
         super().__init__(own, others, conf)
+        if hasattr(SyncObj, "raftCommitIndex"):  # The oldest releases lack it.
+            self.addOnTickCallback(self._rest_if_stuck)
+
+    def _rest_if_stuck(self) -> None:
+        """Slow down a node that has lost the entries which it should apply next.
+
+        A power failure after a compaction can cause that. As leader, such a node responds to every
+        reply with new messages, and simulating them would take hours.
+        """
+        if self.raftCommitIndex > self.raftLastApplied:
+            time.sleep(0.1)
 
     @replicated  # type: ignore[untyped-decorator]
     def do(self, ops: list[Any]) -> Any:

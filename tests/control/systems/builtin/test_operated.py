@@ -17,6 +17,19 @@ rate: 100
 time_limit: 3
 """
 
+STUCK_LEADER = """
+system: pysyncobj
+system_options: {snapshot-entries: 10}
+nodes: 3
+workload: append
+workload_options: {ops_per_key: 500, threads_per_key: 72}
+concurrency: 72
+follow_leader: true
+faults: {kill: {}, partition: {}, pause: {}, power: {expire_s: 30}}
+moves: 48
+time_limit: 9
+"""
+
 
 def run(folder, *words):
     done = labrys("test", "--env", "sim", "--seed", "1", "--runs-dir", str(folder), *words)
@@ -68,3 +81,11 @@ def test_low_limit_leads_to_a_snapshot(tmp_path, system, option, logged):
     done, _ = run(tmp_path, *words, "--system-option", option)
     assert done.returncode == 0, done.stdout + done.stderr
     assert logged in logs_of(tmp_path)
+
+
+def test_run_ends_although_a_leader_of_pysyncobj_has_lost_its_snapshot(tmp_path):
+    spec = tmp_path / "spec.yaml"
+    spec.write_text(STUCK_LEADER)
+    done, _ = run(tmp_path, str(spec))
+    assert done.returncode == 1, done.stdout + done.stderr
+    assert "No recovery" in done.stdout
