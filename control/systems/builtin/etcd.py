@@ -82,8 +82,8 @@ class Etcd(PackagedSystem, HasLimits):
         **dict.fromkeys(_FLAGS, 0),
     }
     _limits: ClassVar = {
-        "snapshot-count": (10, 25, 100),
-        "snapshot-catchup-entries": (5, 5, 20),
+        "snapshot-count": (10, 4, 4, 100),
+        "snapshot-catchup-entries": (5, 2, 2, 20),
         "compaction-batch-limit": (10, 1, None),
         "progress-notify-ms": (0, 0, 500),  # not in the first seed; see `Known.has_progress`
     }

@@ -26,12 +26,11 @@ _ACTIONS: Final = ("put", "put", "put", "delete", "delete", "clear")
 _VALUE: Final = unique("v{}")
 _LEASE_TTL_S: Final = 10**9
 """No lease expires, however much time a test lets pass."""
-_WATCHES_MAX: Final = 4
-"""For each member."""
-_NOW, _OLDEST = "now", "oldest"
-_STARTS: Final = (_NOW, _OLDEST, _OLDEST, _OLDEST, -8, -2, 0, 1, 5, 40, 400)
-"""Where a watch starts. A number is relative to the newest revision. The oldest one is where a
-client resumes after a compaction."""
+_LASTING_WATCHES: Final = 3
+"""How many watches of a member are never replaced, so that they meet its faults."""
+_BEHIND: Final = (None, 0, 2, 8, 30)
+_AHEAD: Final = (1, 5, 40, 400, 400)
+"""How far from the newest revision a watch starts. None lets the member choose."""
 
 
 def _steps(rng: random.Random) -> dict[str, str]:
@@ -134,30 +133,30 @@ class Revisions(Gateway):
         revisions = (its for _, its in groupby(own, itemgetter("revision")))
         return [each for its in revisions for each in sorted(its, key=itemgetter("name"))]
 
-    @invariant(start=_STARTS, asks_progress=(False, True))
-    def follow(self, start: int | str, asks_progress: bool) -> None:
-        """Check the member's open watches, and open another."""
-        known = self.known
+    @invariant(behind=_BEHIND, ahead=_AHEAD, asks_progress=(False, True))
+    def follow(self, behind: int | None, ahead: int, asks_progress: bool) -> None:
+        """Check the member's watches. Then watch from a recent, a future and the oldest revision.
+
+        The oldest one is where a client resumes after a compaction.
+        """
+        known, newest = self.known, self.known.newest
+        recent = 0 if behind is None else max(2, newest - behind)
+        starts = (recent, newest + ahead, max(2, int(min(known.may_be_compacted, newest))))
         with known.lock:
             unchecked, watches = known.watches.pop(self.node, []), list[Watch]()
         try:
             while unchecked:
                 if (watch := unchecked.pop(0)).check():
                     watches.append(watch)
-            if len(watches) >= _WATCHES_MAX:  # The oldest ones stay, since they meet most faults.
-                watches.pop(0 if start in (_NOW, 0) else -1).close()
-            asks_progress &= known.has_progress
-            watches.append(Watch(self, self._revision_at(start), asks_progress=asks_progress))
+            while len(watches) > _LASTING_WATCHES:
+                watches.pop().close()
+            for start in starts:
+                watch = Watch(self, start, asks_progress=asks_progress and known.has_progress)
+                watches.append(watch)
         finally:
             with known.lock:
                 known.watches.setdefault(self.node, []).extend([*watches, *unchecked])
         self.linearizable("kv/range", _keys(_MARKER))  # A member that is cut off must not pass.
-
-    def _revision_at(self, start: int | str) -> int:
-        if start == _NOW:
-            return 0
-        known = self.known
-        return max(2, known.compacted if start == _OLDEST else known.newest + int(start))
 
     def _compacted(self, revision: int) -> DefiniteError:
         """Return the refusal for a revision that the member no longer has."""
