@@ -25,7 +25,8 @@ from benchmarks._measuring.running import each
 from labrys.control.systems.builtin.etcd import Etcd
 
 _DIVERGENCE: Final = "agreement:divergence"
-_LOSS: Final = f"{_DIVERGENCE}|linearizable:|the-revision-went-back"
+_WENT_BACK: Final = f"{_DIVERGENCE}|the-revision-went-back"
+_LOSS: Final = f"{_WENT_BACK}|linearizable:"
 _FIRST_REVISION: Final = "a-watch-(skipped|lost-a-part-of)-its-first-revision"
 _OLD: Final = ("3.4.16", "3.5.1")
 _OLDER: Final = (*_OLD, "3.4.23")
@@ -71,7 +72,7 @@ ROWS: Final = (
     Row("15220 progress overtakes events", "3.4.23", "3.5.16", "overtook-events", also=_OLD),
     Row("15271 watch goes back in time", "3.4.23", "3.5.16", "repeated-or-split", also=_OLD),
     Row("17529 starved watch loses events", "3.4.23", "3.5.16", "skipped-a-revision", also=_OLD),
-    Row("17780 crash during compaction", "3.4.23", "3.5.16", _LOSS, "resume scheduled compaction"),
+    Row("17780 crash during compaction", "3.4.23", "3.5.16", _WENT_BACK, "resume scheduled"),
     Row("18089 compaction drops a delete", "3.4.23", "3.5.30", _FIRST_REVISION, also=_OLD),
     Row("19179 watch at the compaction", "3.5.16", "3.5.30", _FIRST_REVISION),
     Row("20221 early notification", "3.5.16", "3.5.30", "notification-came-before", also=_OLDER),
