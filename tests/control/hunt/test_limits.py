@@ -33,7 +33,7 @@ def test_limits_are_options_that_keep_the_program_s_default(name):
     assert limits
     for option, values in limits.items():
         assert system.parse_options({})[option] == 0
-        value = next(filter(None, values))
+        value = values[-1 if option == "progress-notify-ms" else 0]  # The first seed has none.
         assert system.parse_options({option: value})[option] == value > 0
         with pytest.raises(UsageError, match="must be above 0"):
             system.parse_options({option: -1})

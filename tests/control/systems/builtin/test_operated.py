@@ -50,23 +50,29 @@ def test_member_is_removed_and_returns(tmp_path, words):
     assert results["checkers"]["coverage"]["data"]["kinds"]["membership"]["bit"] >= 1
 
 
-@pytest.mark.parametrize(
-    ("words", "said"),
-    [
-        ((), "its first revision"),
-        (
-            ("--faults", "none", "--system-option", "progress-notify-ms=500"),
-            "progress notification",
-        ),
-        (("--faults", "none"), "verdict VALID"),
-    ],
-    ids=["compaction", "progress", "neither"],
-)
-def test_old_etcd_breaks_promises_of_watches(tmp_path, words, said):
-    spec = tmp_path / "spec.yaml"
+def old_etcd(folder, *words):
+    spec = folder / "spec.yaml"
     spec.write_text(COMPACTING)
-    done, _ = run(tmp_path, str(spec), "--system-option", "version=3.5.1", *words)
-    assert said in done.stdout, done.stdout + done.stderr
+    return run(folder, str(spec), "--system-option", "version=3.5.1", *words)
+
+
+def test_old_etcd_breaks_a_promise_of_watches_and_the_model_accepts_all_else(tmp_path):
+    progress = ("--system-option", "progress-notify-ms=500")
+    done, results = old_etcd(tmp_path, "--faults", "none", *progress)
+    assert done.returncode == 1, done.stdout + done.stderr
+    assert "a progress notification" in done.stdout
+    assert results["checkers"]["linearizable"]["verdict"] == "valid"
+
+
+def test_old_etcd_drops_an_event_at_the_compacted_revision(tmp_path):
+    done, _ = old_etcd(tmp_path)
+    assert done.returncode == 1, done.stdout + done.stderr
+    assert "its first revision" in done.stdout
+
+
+def test_old_etcd_passes_without_compaction_and_progress(tmp_path):
+    done, _ = old_etcd(tmp_path, "--faults", "none")
+    assert done.returncode == 0, done.stdout + done.stderr
 
 
 @pytest.mark.parametrize(
