@@ -121,6 +121,10 @@ static void trap_go_functions(const ElfFile *file) {
             start = next;
         }
     }
+    /* The last function, often one of `main`, may have no padding. With cgo, C code comes last. */
+    if (!section_named(file, ".eh_frame")) {
+        trap_atomics(start, end);
+    }
 }
 
 /* ---- a mapping ---- */
