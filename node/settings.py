@@ -39,3 +39,8 @@ class Settings(msgspec.Struct, frozen=True):
         """The configuration when neither log nor snapshot has one."""
         addresses = {node: shown(address) for node, address in self.peers.items()}
         return Configuration(voters=tuple(self.peers), addresses=addresses)
+
+    @property
+    def _own_seed(self) -> str | None:
+        """Nodes that drew the same timeouts would split their votes again and again."""
+        return None if self.seed is None else f"{self.seed}/{self.config.id}"

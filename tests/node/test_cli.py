@@ -62,6 +62,14 @@ def test_a_node_of_an_existing_cluster_begins_no_new_one() -> None:
     assert not parse([*NEW_FORM, "--existing"]).config.may_found
 
 
+def test_nodes_with_the_same_seed_draw_different_timeouts() -> None:
+    def seed_of(node: str) -> str | None:
+        return parse(["--id", node, *NEW_FORM[2:], "--seed", "1"])._own_seed
+
+    assert seed_of("n1") == seed_of("n1") != seed_of("n2")
+    assert parse(NEW_FORM)._own_seed is None
+
+
 def test_gorafts_form() -> None:
     settings = parse(["--node", "1", "--http", ":2020", "--cluster", "1,:3030;2,:3031;3,:3032"])
     assert settings.config.id == "2"
