@@ -2,6 +2,7 @@
 
 import signal
 import threading
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from types import FrameType
@@ -93,3 +94,14 @@ def _unless_interrupted(interruption: Interruption) -> Iterator[None]:
         if interruption.count:
             raise Interrupted
         yield
+
+
+class _Deadline(threading.Event):
+    """The request to stop, which a signal or a time on the monotonic clock makes."""
+
+    def __init__(self, asked: threading.Event, until_s: float) -> None:
+        super().__init__()
+        self._asked, self._until_s = asked, until_s
+
+    def is_set(self) -> bool:
+        return self._asked.is_set() or time.monotonic() >= self._until_s

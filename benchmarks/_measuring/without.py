@@ -10,6 +10,7 @@ from typing import Final
 from unittest.mock import patch
 
 from labrys.control.commands.cli import main
+from labrys.control.hunt import command
 from labrys.control.hunt._strategies import table
 from labrys.control.hunt._strategies.subject import Subject
 from labrys.control.nemesis._timing.application import ApplicationRounds
@@ -34,6 +35,7 @@ PARTS: Final[Mapping[str, tuple[object, str, object]]] = {
     "stops": (SecondFaults, "can_interrupt", _always(False)),
     "timers": (SecondFaults, "_at_timer", _NO_STEPS),
     "first-start": (Subject, "can_crash_first_start", False),
+    "gates": (command, "obstacle_of_gates", _always("they are turned off")),
     **{
         row.strategy.name: (
             table,

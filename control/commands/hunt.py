@@ -1,5 +1,6 @@
 """`labrys hunt`: one test with many seeds."""
 
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
@@ -97,6 +98,7 @@ def hunt(
               labrys hunt --seeds 5000 --cluster tcp://10.0.0.1:8786
     """
     from labrys.control.hunt._search import stated_promises
+    from labrys.control.hunt._strategies.subject import NO_GATES
     from labrys.control.hunt._strategies.table import random_lap_start
     from labrys.control.hunt.command import hunt_and_print
     from labrys.control.hunt.swarm import vary
@@ -122,23 +124,28 @@ def hunt(
     asked_for = frozenset(fields).union(["nodes"] * has_fixed_nodes)
     if swarm and fields.get("seed") is None:
         fields["seed"] = random_lap_start()
-    varied = partial(vary, asked_for=asked_for) if swarm else None
     left_out: list[str] = []
-    if fields.get("workload") == "all":
-        from labrys.control.suite.every_workload import trial_of_all
 
-        trial = trial_of_all(fields, varied, left_out.append)
-    elif varied is not None and "workload" not in fields:
-        from labrys.control.suite.every_workload import trial_of_any
+    def trial_for(asked_for: frozenset[str], say: Callable[[str], None]) -> Trial:
+        varied = partial(vary, asked_for=asked_for) if swarm else None
+        if fields.get("workload") == "all":
+            from labrys.control.suite.every_workload import trial_of_all
 
-        trial = trial_of_any(fields, varied, left_out.append)
-    else:
-        trial = Trial(resolve(fields), varied)
+            trial = trial_of_all(fields, varied, say)
+        elif varied is not None and "workload" not in fields:
+            from labrys.control.suite.every_workload import trial_of_any
+
+            trial = trial_of_any(fields, varied, say)
+        else:
+            trial = Trial(resolve(fields), varied)
+        given = {"to_the_end": to_the_end, "set_aside": set_aside}
+        return msgspec.structs.replace(trial, _asked_for=asked_for if swarm else None, **given)
+
+    trial = trial_for(asked_for, left_out.append)
     if swarm:
-        trial = msgspec.structs.replace(trial, _asked_for=asked_for)
         left_out += stated_promises.lines(trial.spec, chooses_faults="faults" not in fields)
     return hunt_and_print(
-        msgspec.structs.replace(trial, to_the_end=to_the_end, set_aside=set_aside),
+        trial,
         runs_dir,
         left_out,
         seeds=seeds,
@@ -147,6 +154,7 @@ def hunt(
         cluster=cluster,
         findings_max=findings,
         as_json=as_json,
+        _without_gates=lambda: trial_for(asked_for | {NO_GATES}, lambda line: None),
     )
 
 

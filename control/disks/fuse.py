@@ -46,6 +46,7 @@ import time
 from typing import Any, NamedTuple
 
 from labrys.control.disks import wire
+from labrys.control.disks._gate_link import GateLink
 from labrys.control.disks._installed import copy_of
 from labrys.control.disks.filesystem import FileSystem
 from labrys.control.disks.places import Places, Steps
@@ -136,6 +137,7 @@ class Server:
         self._watched_since: float | None = None
         self._stopped: tuple[int, str] | None = None
         """The request before which the disk has stopped for a fault, and its place."""
+        self._gate, self._is_at_gate = GateLink(), False
         self._let_write_back()
 
     def serve(self) -> None:
@@ -145,7 +147,7 @@ class Server:
         buffers = [buffer]
         unpack, header_size = wire.HEADER.unpack_from, wire.HEADER.size
         while not self._has_ended:
-            if (self._due or self._signalled) and not self._await_request():
+            if (self._due or self._signalled or self._is_at_gate) and not self._await_request():
                 continue
             try:
                 size = os.readv(self._device, buffers)
@@ -179,6 +181,8 @@ class Server:
             self._reply(request.unique, entry + wire.control_attributes())
         elif self._watched_since is not None and self._stops_at(request):
             self._hold(request, _NEVER)
+        elif self._gate.is_open and (wait_s := self._wait_at_gate(request)):
+            self._hold(request, time.monotonic() + wait_s)
         elif not (self._is_cut or self._condition is not None) or not self._is_hit(request):
             self._answer(request)
 
@@ -214,6 +218,17 @@ class Server:
             if self._places.chooses(place, waited_s, is_poor=self._steps.is_first):
                 self._stopped = request.unique, place
         return operation is not None and self._stopped is not None
+
+    def _wait_at_gate(self, request: Request) -> float:
+        """Return how long the gate lets a request wait. After a stop, all later ones wait too."""
+        operation = None if self._is_cut else self._files.operation(request)
+        if operation is None or self._is_at_gate:
+            return 0.0 if operation is None else _NEVER
+        wait_s = self._gate.ask(*operation, can_tear=self._files.can_tear(request))
+        if wait_s == _NEVER:
+            self._stopped, self._is_at_gate = (request.unique, "the gate"), True
+            return wait_s
+        return wait_s if self._condition is None else 0.0
 
     def _is_hit(self, request: Request) -> bool:
         """Make the request fail or wait if the fault affects it, and return whether it does."""
@@ -283,11 +298,17 @@ class Server:
             if _is_killed(self._threads[unique]):
                 self._interrupt(unique)
         waits_s = [due.at - now for due in self._due[:1]] + [_KILL_POLL_S] * bool(self._signalled)
-        if not waits_s:
+        if not (waits_s or self._is_at_gate):
             return True
         poll = select.poll()
-        poll.register(self._device, select.POLLIN)
-        return bool(poll.poll(min(waits_s) * 1e3))
+        for readable in (self._device, *[self._gate.fileno()] * self._is_at_gate):
+            poll.register(readable, select.POLLIN)
+        ready = [each for each, _ in poll.poll(min(waits_s) * 1e3 if waits_s else None)]
+        if self._is_at_gate and self._gate.fileno() in ready:
+            self._is_at_gate = False
+            self._gate.answer()
+            self._unwatch()
+        return self._device in ready
 
     def _interrupt(self, unique: int) -> None:
         """Interrupt a waiting request, because its process is being killed."""

@@ -1,5 +1,7 @@
 """Tar archives, to upload files to nodes and to fetch their logs."""
 
+import base64
+import gzip
 import io
 import shutil
 import stat
@@ -7,9 +9,13 @@ import tarfile
 import time
 from collections.abc import Iterator, Mapping
 from pathlib import Path, PurePosixPath
-from typing import IO
+from secrets import token_hex
+from typing import IO, Final
 
 from labrys.control.errors import ClusterError
+
+_PIECE_CHARS: Final = 100_000
+"""A script is one argument of the shell, and Linux limits those to 128 KiB."""
 
 
 def pack(files: Mapping[str, bytes]) -> bytes:
@@ -23,6 +29,16 @@ def pack(files: Mapping[str, bytes]) -> bytes:
             member.mtime = int(time.time())
             archive.addfile(member, io.BytesIO(content))
     return buffer.getvalue()
+
+
+def _unpacking_scripts(files: Mapping[str, bytes], folder: str) -> list[str]:
+    """Return the shell scripts that write files below a folder, when they are run in order."""
+    text = base64.b64encode(gzip.compress(pack(files), 1)).decode()
+    staged = f"/run/upload-{token_hex(4)}"
+    starts = range(0, len(text), _PIECE_CHARS)
+    scripts = [f"printf %s {text[start : start + _PIECE_CHARS]} >>{staged}" for start in starts]
+    scripts[-1] += f" && base64 -d {staged} | tar -xzmoC {folder} && rm {staged}"
+    return scripts
 
 
 def unpack_logs(source: str, content: bytes, into: Path) -> None:

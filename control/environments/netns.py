@@ -15,8 +15,9 @@ import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from labrys.checkers.text import counted
@@ -26,6 +27,7 @@ from labrys.control.environments.freeze_gate import Gate
 from labrys.control.environments.namespaces import enter
 from labrys.control.environments.ownership import start_ticks
 from labrys.control.environments.scripts import run_script, search_path
+from labrys.control.environments.shell import Link
 from labrys.control.errors import ClusterError, InternalError, MachineError, UsageError
 
 __all__ = ["NetnsEnvironment", "enter", "probe"]
@@ -148,6 +150,10 @@ class NetnsEnvironment:
             target.write_bytes(content)
             target.chmod(0o755)  # as in every environment, since it may be a program
 
+    def _link_to(self, node: str, argv: Sequence[str]) -> Link:
+        """See `_Linking`."""
+        return _Piped(["nsenter", f"--net=/run/netns/{node}", *argv])
+
     def freeze(self, node: str) -> int:
         """Stop every process in the namespace of `node`; return their number.
 
@@ -216,6 +222,47 @@ link set eth0 up
 END
 """
         check(node, "setting up its network", self.run(node, script))
+
+
+class _Piped:
+    """The `Link` to a child process."""
+
+    def __init__(self, argv: Sequence[str]) -> None:
+        self._socket, theirs = socket.socketpair()
+        self._errors = tempfile.TemporaryFile()  # noqa: SIM115 - closed by `close`
+        with theirs:
+            self._process = subprocess.Popen(
+                argv,
+                stdin=theirs.fileno(),
+                stdout=theirs.fileno(),
+                stderr=self._errors,
+                env={**os.environ, "PATH": search_path()},
+                start_new_session=True,  # Ctrl-C is for the run, which ends this process.
+            )
+        self._out = bytearray()
+
+    def send(self, data: bytes) -> None:
+        self._socket.sendall(data)
+
+    def line(self, deadline: float) -> bytes:
+        while not self._out.endswith(b"\n"):
+            self._socket.settimeout(max(0.001, deadline - time.monotonic()))
+            if not (chunk := self._socket.recv(65536)):
+                self._errors.seek(0)
+                said = self._errors.read().decode(errors="replace").strip()[-500:]
+                raise EOFError(said or "the process has ended")
+            self._out += chunk
+        lines, self._out = self._out, bytearray()
+        return bytes(lines)
+
+    def is_alive(self) -> bool:
+        return self._process.poll() is None
+
+    def close(self) -> None:
+        self._socket.close()
+        self._errors.close()
+        self._process.kill()
+        self._process.wait()
 
 
 def _mounts_below(folder: str) -> list[str]:

@@ -8,10 +8,10 @@ has its own `Link`, which opens the stream and reads lines.
 import json
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final, Protocol
+from typing import Any, Final, Protocol, runtime_checkable
 
 from labrys.control.environments import scripts
 from labrys.control.errors import ClusterError
@@ -36,6 +36,17 @@ class Link(Protocol):
 
     def close(self) -> None:
         """Close it; the process at the remote end then ends by itself."""
+
+
+@runtime_checkable
+class _Linking(Protocol):
+    """An environment in which labrys can talk to a program on a node, without using a port."""
+
+    def _link_to(self, node: str, argv: Sequence[str]) -> Link:
+        """Start a program, and return the link to its standard input and output.
+
+        Its `line` may return several lines at once. Raises ClusterError.
+        """
 
 
 def program() -> bytes:

@@ -59,7 +59,7 @@ class Onlooker:
 
     Registers are judged at once, event by event; other data by a process beside the run. In the
     simulation this process does it, after a certain number of events: each seed has to end at the
-    same one every time.
+    same one every time. It also does so for moves, which send few operations.
     """
 
     def __init__(
@@ -70,7 +70,7 @@ class Onlooker:
         found: Callable[[str], None],
         say: Callable[[str], None],
     ) -> None:
-        """Look at the `run` of a workload with these `options`; None: it is simulated.
+        """Look at the `run` of a workload with these `options`; None: in this process.
 
         `found` is called with the first violation that no later operation can repair, perhaps from
         another thread.

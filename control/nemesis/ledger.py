@@ -27,6 +27,9 @@ FORMAT: Final = 1
 """The version of this file; see docs/stability.md."""
 _WRITER: Final = "labrys"
 _LOSSES: Final = "losses.jsonl"
+_GATES: Final = "moves:gates"
+"""The kind of the entry for the gates of real moves. They only carry out other faults, which have
+entries of their own, so this one excuses nothing and concerns only `labrys heal`."""
 
 
 class Ledger:
@@ -120,7 +123,7 @@ class Ledger:
             )
             self._append(msgspec.json.encode(event) + b"\n")
             self._is_new = False
-            if stage is FaultStage.PLANNED:
+            if stage is FaultStage.PLANNED and kind != _GATES:
                 self._active += (event,)
             elif stage is FaultStage.UNDONE:
                 self._active = tuple(each for each in self._active if each.id != fault_id)
@@ -172,14 +175,14 @@ class Ledger:
             ) from error
 
 
-def read_ledger(path: Path) -> tuple[FaultEvent, ...]:
+def read_ledger(path: Path, *, _with_gates: bool = False) -> tuple[FaultEvent, ...]:
     """Return the events of a ledger in order.
 
     Empty if there is no file: the run ended before its first fault. A torn last line (without its
     newline) was never acknowledged and is left out. Raises UsageError naming file and line for any
     other line that is not a fault event, and for a file that cannot be read.
     """
-    return _parse(path)[0]
+    return tuple(event for event in _parse(path)[0] if _with_gates or event.kind != _GATES)
 
 
 def _read_losses(ledger: Path) -> list[PowerLoss]:

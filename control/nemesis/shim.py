@@ -1,7 +1,7 @@
 """Compiles the programs in C that labrys uses, on the machine that runs labrys.
 
-It works on nodes with the same processor architecture and a C library that is not older. Compiling
-takes a tenth of a second, so nothing is cached between runs.
+It works on nodes with the same processor architecture and a C library that is not older. What
+real nodes need is kept in the cache, because compiling takes seconds on a busy machine.
 """
 
 import functools
@@ -9,11 +9,13 @@ import platform
 import shutil
 import subprocess
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 from labrys.control.environments.scripts import search_path
 from labrys.control.errors import MachineError
+from labrys.control.nemesis._compiled import cached
 from labrys.control.temporary import temporary_folder
 
 _CLOCKS: Final = Path(__file__).with_name("clocks")
@@ -29,14 +31,14 @@ def compiler() -> str | None:
 def build() -> bytes:
     """Return the shared library. Raises MachineError without a working compiler."""
     source = _CLOCKS / "clock_shim.c"
-    return compile_c(source, "-O2", "-shared", "-fPIC", "-pthread", libraries=("-ldl",))
+    return _kept(source, "-O2", "-shared", "-fPIC", "-pthread", libraries=("-ldl",))
 
 
 def build_vdso() -> bytes:
     """Return the machine code for programs without a C library; empty on other processors."""
     if platform.machine() != "x86_64":
         return b""
-    return compile_c(
+    return _kept(
         _CLOCKS / "clock_vdso.c",
         *("-Os", "-fpie", "-ffreestanding", "-fno-stack-protector", "-fcf-protection=none"),
         *("-fno-asynchronous-unwind-tables", "-fno-jump-tables", "-nostdlib", "-static", "-no-pie"),
@@ -46,7 +48,18 @@ def build_vdso() -> bytes:
 
 def build_gate() -> bytes:
     """Return the program that holds back a database until its disk is in place."""
-    return compile_c(Path(__file__).with_name("gate.c"), "-Os", "-static")
+    return _kept(Path(__file__).with_name("gate.c"), "-Os", "-static")
+
+
+def _kept(source: Path, *flags: str, libraries: Sequence[str] = ()) -> bytes:
+    """Return the same as `compile_c`, from the cache if that can be used."""
+    build = functools.partial(compile_c, source, *flags, libraries=libraries)
+    if (cc := compiler()) is not None:
+        with suppress(OSError):
+            toolchain = cc, Path(cc).stat().st_mtime_ns, platform.machine(), platform.libc_ver()
+            inputs = source.read_bytes() + repr((toolchain, flags, libraries)).encode()
+            return cached(source.stem, inputs, build).read_bytes()
+    return build()
 
 
 @functools.cache

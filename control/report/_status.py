@@ -8,6 +8,7 @@ from typing import Final
 import msgspec
 
 from labrys.checkers.fault import FaultEvent, FaultStage
+from labrys.control.nemesis.ledger import _GATES
 from labrys.control.report.data._resources import resources
 from labrys.control.report.data.faults import fault_lives
 from labrys.control.report.labels import one_line
@@ -128,7 +129,7 @@ def _active_faults(ledger: Path, nodes: Sequence[str]) -> list[ActiveFault]:
     for event in read_samples(ledger, FaultEvent):
         if event.stage is FaultStage.UNDONE:
             events.pop(event.id, None)
-        elif 0 <= event.time < 2**63:
+        elif 0 <= event.time < 2**63 and event.kind != _GATES:
             events.setdefault(event.id, []).append(event)
     return [
         ActiveFault(fault.kind, fault.targets, fault.plan, fault.applied / 1e6)

@@ -28,7 +28,10 @@ from labrys.control.judging._failures.names import failures_of
 from labrys.control.judging.judge import EXIT_CODES
 from labrys.control.report._bug_report import BUG_REPORT, write_bug_report
 from labrys.control.run._diagnostics.supplies import assert_can_repeat
+from labrys.control.run._experiments.listed import with_played_moves
+from labrys.control.run._experiments.real_moves import RealMoves
 from labrys.control.run._experiments.real_steps import RealSteps, control_of
+from labrys.control.run._known_faults import obstacle_of_gates
 from labrys.control.run._reported_failure import reported_failure
 from labrys.control.run.attempt import Ended, run_forked
 from labrys.control.run.command import _facts, without_impossible
@@ -38,6 +41,8 @@ from labrys.control.spec.spec import ENVIRONMENTS, Spec, read_spec, resolve
 from labrys.control.store._files.real_tries import REAL_TRIES, RealTries, RealTry, read_real_tries
 from labrys.control.store.run_directory import _REGRESSION, RunDirectory, write_atomically
 from labrys.control.temporary import temporary_folder
+
+_Steps = RealMoves | RealSteps
 
 _TRIES: Final = 10
 _WITHIN_S: Final = 600.0
@@ -121,7 +126,7 @@ class _Confirmation:
                 tried = replace(
                     tried, has_recurred=not refutes, control=other.path, is_refuted=refutes
                 )
-                change = "without the faults" if test.fault_plan else "with one client"
+                change = "without the faults" if test.fault_kinds else "with one client"
                 why += f"\n      control {change}: {other.verdict.shown}"
                 why += ", so this try does not count" if refutes else ""
             if interruption.count:
@@ -135,7 +140,7 @@ class _Confirmation:
                 return
 
     def _refutes(
-        self, control: Ended, tried: RealTry, steps: RealSteps, interruption: Interruption
+        self, control: Ended, tried: RealTry, steps: _Steps, interruption: Interruption
     ) -> bool:
         """Whether a control run leaves room for another bug as the cause of a try's failure."""
         if tried.is_under_load:
@@ -146,17 +151,27 @@ class _Confirmation:
             simulated = run_forked(steps.simulated_without_faults(), folder, interruption)
             return not self._has_recurred(simulated)
 
-    def _tests(self, interruption: Interruption) -> Iterator[tuple[RealSteps, Spec]]:
+    def _tests(self, interruption: Interruption) -> Iterator[tuple[_Steps, Spec]]:
         """Yield the tests that no earlier replay has played."""
         try:
             with temporary_folder("replay") as folder:
-                steps = RealSteps(self._small_run(folder, interruption), self._env)
+                steps = self._steps_of(self._small_run(folder, interruption))
             self.record = replace(self.record, limits=tuple(steps.limits()), refusal=None)
             for test in islice(steps.tests(), len(self.record.tries), None):
                 yield steps, without_impossible(test, self._say)
         except UsageError as error:
             self._store(replace(self.record, refusal=masked(str(error)).partition("; ")[0]))
             raise
+
+    def _steps_of(self, run: RunDirectory) -> _Steps:
+        """Return the moves of a run if the nodes can play them, and otherwise its timed steps."""
+        real, simulated = with_played_moves(run, self._env), with_played_moves(run, run.spec().env)
+        if real is None or simulated is None:
+            return RealSteps(run, self._env)
+        if (why := obstacle_of_gates(self._env)) is not None:
+            self._say(f"no moves, only their faults at fixed times: {why}")
+            return RealSteps(run, self._env)
+        return RealMoves(real, simulated)
 
     def _small_run(self, folder: Path, interruption: Interruption) -> RunDirectory:
         """Return a run of the test that a hunt has written, or else the run itself."""

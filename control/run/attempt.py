@@ -24,9 +24,10 @@ from labrys.control.judging._failures.suspects import is_harmless, is_otherwise_
 from labrys.control.judging._failures.triage import Judgement
 from labrys.control.report import text
 from labrys.control.report.labels import one_line
+from labrys.control.run._deployment.turn import Turn
 from labrys.control.run._experiments.needed_faults import with_narrow_names
 from labrys.control.run._experiments.regression_search import searched_around
-from labrys.control.run.lifecycle import run_test
+from labrys.control.run.lifecycle import Outcome, run_test
 from labrys.control.spec.spec import Spec, fetch_for
 from labrys.control.store._figures import Figures, figures_of
 from labrys.control.store.run_directory import RESULTS, RunDirectory
@@ -94,12 +95,16 @@ class Forked:
         _draw: bool = True,
         _searches: bool = False,
         _preload_s: float = math.inf,
+        _turn: Turn | None = None,
     ) -> None:
         """Start it. With `_searches`, a regression test also plays variations of its steps."""
         self._spec = spec
         self._runs_dir = runs_dir
         self._began_s = time.monotonic()
-        run = partial(_child, spec, runs_dir, keep, to_the_end, _draw, _searches, _preload_s)
+        play = partial(
+            run_test, draw=_draw, to_the_end=to_the_end, _preload_s=_preload_s, _turn=_turn
+        )
+        run = partial(_child, play, spec, runs_dir, keep, _searches)
         self._process = _Child(run, when_orphaned=signal.SIGTERM)
         self.reader = self._process.pipe
         self._interruptions = 0
@@ -163,13 +168,11 @@ def _keep(verdict: Verdict) -> bool:
 
 
 def _child(
+    play: Callable[..., Outcome],
     spec: Spec,
     runs_dir: Path,
     keep: Callable[[Verdict], bool],
-    to_the_end: bool,
-    draw: bool,
     searches: bool,
-    preload_s: float,
     pipe: _Pipe,
     interruption: Interruption,
 ) -> None:
@@ -182,7 +185,7 @@ def _child(
             from labrys.control.environments.netns import enter
 
             enter()  # from here on this is another process, inside
-        ended = _run(spec, runs_dir, keep, to_the_end, draw, searches, preload_s, interruption)
+        ended = _run(play, spec, runs_dir, keep, searches, interruption)
     except Interrupted:
         why = "interrupted before the run began"
         ended = Ended(Verdict.UNKNOWN, why, why, interrupted=True)
@@ -196,25 +199,14 @@ def _child(
 
 
 def _run(
+    play: Callable[..., Outcome],
     spec: Spec,
     runs_dir: Path,
     keep: Callable[[Verdict], bool],
-    to_the_end: bool,
-    draw: bool,
     searches: bool,
-    preload_s: float,
     interruption: Interruption,
 ) -> Ended:
-    outcome = run_test(
-        spec,
-        runs_dir,
-        interruption=interruption,
-        say=lambda line: None,
-        keep=keep,
-        draw=draw,
-        to_the_end=to_the_end,
-        _preload_s=preload_s,
-    )
+    outcome = play(spec, runs_dir, interruption=interruption, say=lambda line: None, keep=keep)
     remarks: list[str] = []
     hidden: dict[str, str] = {}
     if searches:

@@ -4,7 +4,8 @@ Every fault is set up and torn down on three nodes, or on given hosts, without a
 Namespaces need a separate process, which enters them and writes its results into a file.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from pathlib import Path
 from typing import Final
 
 import msgspec
@@ -14,7 +15,9 @@ from labrys.control.environments import registry as environments
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.environments.base import Environment
 from labrys.control.errors import LabrysError
+from labrys.control.nemesis.ledger import _GATES, Ledger
 from labrys.control.nemesis.nemesis import PACKAGES, needs_of, possible
+from labrys.control.nemesis.network._gates import Gates
 from labrys.control.spec.spec import node_names
 from labrys.control.temporary import temporary_folder
 
@@ -24,7 +27,9 @@ _Obstacles = dict[str, str | None]
 """By fault: why it does not work; None: it works."""
 
 
-def try_faults(name: str, hosts: Sequence[str] = ()) -> Mapping[str, str | None]:
+def try_faults(
+    name: str, hosts: Sequence[str] = (), *, _kinds: Collection[str] = PACKAGES
+) -> Mapping[str, str | None]:
     """Return why each fault does not work in the environment `name`, or None.
 
     If the environment itself does not work, that is the reason for all of them.
@@ -36,14 +41,14 @@ def try_faults(name: str, hosts: Sequence[str] = ()) -> Mapping[str, str | None]
         }
     reason = environments.obstacle(name)
     if reason is not None:
-        return dict.fromkeys(PACKAGES, reason)
+        return dict.fromkeys(_kinds, reason)
     nodes = node_names(len(hosts)) if backend.uses_hosts else NODES
     with temporary_folder("doctor") as folder:
         findings = folder / "findings.json"
 
         def attempt() -> None:
             env = environments.make(name, nodes, folder, lambda line: None, hosts)
-            findings.write_bytes(msgspec.json.encode(_obstacles(env)))
+            findings.write_bytes(msgspec.json.encode(_obstacles(env, _kinds, folder)))
 
         if backend.uses_namespaces:
             reason = namespaces.attempt(attempt, timeout_s=_TRY_TIMEOUT_S)
@@ -53,16 +58,16 @@ def try_faults(name: str, hosts: Sequence[str] = ()) -> Mapping[str, str | None]
             except LabrysError as error:
                 reason = str(error)
         if reason is not None:
-            return dict.fromkeys(PACKAGES, reason)
+            return dict.fromkeys(_kinds, reason)
         return msgspec.json.decode(findings.read_bytes(), type=_Obstacles)
 
 
-def _obstacles(env: Environment) -> Mapping[str, str | None]:
-    """Provision `env`, prepare every fault in it, and remove it again."""
+def _obstacles(env: Environment, kinds: Collection[str], folder: Path) -> Mapping[str, str | None]:
+    """Provision `env`, prepare these faults in it, and remove it again."""
     from labrys.control.systems.builtin.raftkv import RaftKv
 
-    can, reasons = possible(PACKAGES, env.name)
-    found: _Obstacles = {kind: reasons.get(kind) for kind in PACKAGES}
+    can, reasons = possible([kind for kind in kinds if kind != _GATES], env.name)
+    found: _Obstacles = {kind: reasons.get(kind) for kind in kinds}
     try:
         # A host that lacks something would refuse all faults, not only these.
         if not backend_of(env.name).uses_hosts:
@@ -77,6 +82,22 @@ def _obstacles(env: Environment) -> Mapping[str, str | None]:
                 package.tear_down()
             except LabrysError as error:
                 found[kind] = str(error)
+        if _GATES in kinds:
+            found[_GATES] = _obstacle_of_gates(env, folder)
     finally:
         env.destroy()
     return found
+
+
+def _obstacle_of_gates(env: Environment, folder: Path) -> str | None:
+    gates = Gates(env)
+    try:
+        with Ledger(folder / "faults.jsonl", int, is_durable=False) as ledger:
+            try:
+                gates.start()
+                gates.open(ledger)
+            finally:
+                gates.end()
+    except LabrysError as error:
+        return str(error)
+    return gates.failure

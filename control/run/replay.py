@@ -25,7 +25,7 @@ from labrys.control.errors import UsageError
 from labrys.control.judging.judge import EXIT_CODES
 from labrys.control.report.text import reason
 from labrys.control.run._diagnostics.supplies import assert_can_repeat
-from labrys.control.run._experiments.listed import in_environment
+from labrys.control.run._experiments.listed import in_environment, with_played_moves
 from labrys.control.run.command import run_and_print
 from labrys.control.run.versions import _changed, _installs_differ, _listed, _why
 from labrys.control.spec.spec import ENVIRONMENTS, Spec
@@ -49,10 +49,10 @@ def replay_and_print(reference: str, runs_dir: Path, env: str | None, *, as_json
     if is_exact:
         read_digests(run.path)  # a damaged file is refused before the run
     else:
-        say(
-            "faults and operations start at their recorded times; the timing of threads and "
-            "network will differ"
-        )
+        same = "the recorded moves are played again"
+        if spec.moves is None:
+            same = "faults and operations start at their recorded times"
+        say(f"{same}; the timing of threads and network will differ")
     before = run.read_results() or {}
     remarks: list[str] = []
 
@@ -96,7 +96,7 @@ def recorded_for(
         check_choice("environment", env, ENVIRONMENTS, where="--env")
     assert_can_repeat(run, say)
     if not _is_exact(run, env):
-        spec = as_recorded(run, env or spec.env)
+        spec = with_played_moves(run, env or spec.env) or as_recorded(run, env or spec.env)
     # Earlier releases did not store a shrunk run as a regression test. After a fix, its few
     # operations would be too few for a verdict.
     is_shrunk = spec._is_listed and (run.path / SHRUNK).exists()

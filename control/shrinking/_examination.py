@@ -25,6 +25,8 @@ class Examined(NamedTuple):
     """The reason why there is none."""
     test: RegressionTest
     repetition: Repetition
+    instead: str = ""
+    """The name of the failure that has got the cause, if that may be another one of the run."""
 
 
 def examine(
@@ -34,18 +36,19 @@ def examine(
     say: Callable[[str], None],
     *,
     may_repeat: bool,
+    real: RunDirectory | None = None,
 ) -> Examined:
     """Examine one failure of a run.
 
     If no test can be compared with a second run, and the caller says that it `may_repeat`, the
-    whole run is compared instead.
+    whole run is compared instead. For `real`, see `regression_test`.
     """
     with status("finding out which faults the failure needs"):
         no_cause = _in_worker(workers, partial(_why_no_cause, run, name))
     cause = needs_in_words(run.read_results() or {}, name)
     say(f"  cause      {cause or f'not determined, because {no_cause}'}")
     with status("making a regression test"):
-        made = _in_worker(workers, partial(_test, run, name, may_repeat))
+        made = _in_worker(workers, partial(_test, run, name, may_repeat, real))
     test, repetition = (
         (RegressionTest(why_not=made), Repetition()) if isinstance(made, str) else made
     )
@@ -72,8 +75,8 @@ def _why_no_cause(run: RunDirectory, name: str, player: Player) -> str:
 
 
 def _test(
-    run: RunDirectory, name: str, may_repeat: bool, player: Player
+    run: RunDirectory, name: str, may_repeat: bool, real: RunDirectory | None, player: Player
 ) -> tuple[RegressionTest, Repetition]:
-    test, repetition = regression_test(run, name, player)
+    test, repetition = regression_test(run, name, player, real)
     is_due = may_repeat and repetition.is_repeatable is None
     return test, repetition_of(run) if is_due else repetition

@@ -1,51 +1,148 @@
-"""Tries a failure of real nodes in the simulator, where it can be shrunk much faster."""
+"""Tries a failure of real nodes in the simulator, where experiments are exact and much faster."""
 
+import math
+import shlex
 import time
-from collections.abc import Iterator
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import closing, suppress
 from pathlib import Path
+from threading import Event
 from typing import Final
 
-import msgspec
+from msgspec.structs import replace
 
-from labrys.control.environments._backends.table import SIM
+from labrys.checkers.text import counted
+from labrys.control._secrets.masking import masked
+from labrys.control._terminal.status import status
+from labrys.control.environments._backends.table import SIM, backend_for
 from labrys.control.errors import LabrysError
-from labrys.control.interruption import Interruption
-from labrys.control.judging._failures.names import Failure
-from labrys.control.run._experiments.listed import in_environment
+from labrys.control.interruption import Interruption, _Deadline
+from labrys.control.judging._failures.conclusion import from_current_folder
+from labrys.control.judging._failures.names import Failure, failures_of
+from labrys.control.run._experiments.cause_search import NoCause
+from labrys.control.run._experiments.listed import in_environment, with_played_moves
+from labrys.control.run._experiments.needed_faults import INTERRUPTED, borrow_cause, needs_in_words
 from labrys.control.run._experiments.runner import runner_for
+from labrys.control.run._experiments.second_run import Repetition
 from labrys.control.run._experiments.trials import Over
+from labrys.control.run._experiments.workers import Workers
 from labrys.control.run.replay import as_recorded
-from labrys.control.spec.spec import Spec, fetch_for
-from labrys.control.store.run_directory import RunDirectory
+from labrys.control.shrinking._examination import Examined, examine
+from labrys.control.shrinking._regression import RegressionTest
+from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec.spec import Spec, fetch_for, read_spec, resolve
+from labrys.control.store.run_directory import _REGRESSION, RunDirectory
+from labrys.control.systems._programs.fault_limits import scripts_sealed
+from labrys.control.systems.file_names import is_file
+from labrys.control.temporary import temporary_folder
 
-_SEEDS: Final = 2
+_ROUNDS: Final = 2
+_ROUNDS_OF_MOVES: Final = 3
+_SEEDS_OF_MOVES: Final = 4
+"""In each round. The seed decides who wins each election, and a list is cheap to play."""
+_MOVES: Final = 40
+"""A list is also repeated up to about this length, so that its moves meet other leaders."""
+_SEARCH_S: Final = 30.0
+_SEARCH_MAX_S: Final = 120.0
+"""No simulated run of a finding begins after the first time, or goes on after the second."""
+
+
+def examine_in_simulator(
+    run: RunDirectory,
+    name: str,
+    interruption: Interruption,
+    say: Callable[[str], None],
+    until_s: float = math.inf,
+) -> Examined:
+    """Give a failure of real nodes its cause and its regression test, if the simulator shows it.
+
+    No search goes on after `until_s`, monotonic.
+    """
+    failure = _to_simulate(run, name)
+    stop = _Deadline(interruption.asked, min(until_s, time.monotonic() + _SEARCH_MAX_S))
+    spec = run.spec()
+    # The user has not asked for scripts that were written for other machines to run on this one.
+    is_foreign = is_file(spec.system) and not Scenario.of(spec).backend.shares_files
+    with temporary_folder("twin") as folder, scripts_sealed(is_foreign):
+        try:
+            with status("trying the failure in the simulator"):
+                twin = simulated_twin(run, failure, folder, stop, _SEARCH_S)
+        except NoCause as error:
+            return _unexamined(run, INTERRUPTED if interruption.count else str(error), say)
+        same = next(it for it in failures_of(twin.read_results() or {}) if failure.is_shown_by(it))
+        say(f"  simulator  shows the same failure, {same.name}; its cause and test follow")
+        with closing(Workers(print, folder, interruption, 1, on_own_cores=False)) as workers:
+            examined = examine(twin, same.name, workers, say, may_repeat=False, real=run)
+        if cause := needs_in_words(twin.read_results() or {}, same.name):
+            borrow_cause(run, failure, cause)
+    # Whether the twin repeats exactly says nothing about the real run.
+    return examined._replace(repetition=Repetition(), instead=failure.name)
+
+
+def _to_simulate(run: RunDirectory, name: str) -> Failure:
+    """Return the failure with this name, or one of the same run that the simulator can show."""
+    failures = [*failures_of(run.read_results() or {})]
+    named = next(each for each in failures if each.name == name)
+    seen = (each for each in failures if _needs_black_box(run, each))
+    return named if _needs_black_box(run, named) else next(seen, named)
+
+
+def _needs_black_box(run: RunDirectory, failure: Failure) -> bool:
+    """Whether an invariant would end a simulated run before its clients could see this failure."""
+    scenario = Scenario.of(run.spec())
+    has_invariants = not backend_for(SIM.env, scenario.spec.system, scenario.system).runs_programs
+    return has_invariants and all(failure.checker != it.name for it in scenario.system.checkers())
+
+
+def _unexamined(run: RunDirectory, why: str, say: Callable[[str], None]) -> Examined:
+    again = shlex.join(["labrys", "replay", from_current_folder(run.path), "--count", "10"])
+    say(f"  cause      not determined, and no test written, because {why}")
+    say(f"  repeat it  {again}")
+    return Examined(why, RegressionTest(why_not=why), Repetition())
 
 
 def simulated_twin(
-    run: RunDirectory, failure: Failure, runs_dir: Path, interruption: Interruption, seconds: float
-) -> RunDirectory | None:
-    """Return a simulated run that fails in the same way, if one begins within these seconds."""
-    until_s = time.monotonic() + seconds
-    stop = interruption.asked
-    with (
-        runner_for(failure, runs_dir, jobs=1, stop=stop, to_the_end=False) as runner,
-        suppress(LabrysError, Over),  # The simulator does not take every test.
-    ):
-        for spec in _simulated_tests(run):
-            fetch_for(spec)
-            if runner.attempt_all([spec]) != [None]:
-                return runner.take_failed()
-            if time.monotonic() > until_s or runner.has_met_error:
-                break
-    return None
+    run: RunDirectory, failure: Failure, runs_dir: Path, stop: Event, seconds: float
+) -> RunDirectory:
+    """Return a simulated run that fails in the same way, and begins within these seconds.
+
+    Raises NoCause if there is none.
+    """
+    until_s, tries = time.monotonic() + seconds, 0
+    try:
+        with runner_for(failure, runs_dir, jobs=1, stop=stop, to_the_end=False) as runner:
+            for spec in _simulated_tests(run, failure):
+                fetch_for(spec)
+                if runner.attempt_all([spec]) != [None] and (twin := runner.take_failed()):
+                    return twin
+                if runner.error is not None:
+                    raise NoCause(f"the simulator cannot run this test: {runner.error}")
+                tries += 1
+                if time.monotonic() > until_s:
+                    break
+    except LabrysError as error:
+        why = masked(str(error)).partition("; ")[0]
+        raise NoCause(f"the simulator cannot run this test: {why}") from error
+    except Over:
+        raise NoCause("there was no time to simulate it") from None
+    raise NoCause(f"the simulator did not show this failure in {counted(tries, 'run')}")
 
 
-def _simulated_tests(run: RunDirectory) -> Iterator[Spec]:
-    """Yield the recorded steps and the original test, with a few seeds. Raises UsageError."""
+def _simulated_tests(run: RunDirectory, failure: Failure) -> Iterator[Spec]:
+    """Yield the moves of a run, its recorded steps and its own test, with a few seeds each.
+
+    Raises UsageError.
+    """
     spec = run.spec()
-    recorded = as_recorded(run, SIM.env)
-    drawn = in_environment(spec, SIM.env)
-    for number in range(_SEEDS):
-        for each in (recorded, drawn):
-            yield msgspec.structs.replace(each, seed=(spec.seed or 0) + number)
+    with suppress(LabrysError):  # The run itself is still there to begin with.
+        if (file := run.path / _REGRESSION).exists():
+            yield resolve(read_spec(file))
+    tests = [as_recorded(run, SIM.env), in_environment(spec, SIM.env)]
+    if (listed := with_played_moves(run, SIM.env)) and isinstance(once := listed.moves, list):
+        repeated = replace(listed, moves=once * max(2, _MOVES // len(once)))
+        tests = [*[listed, repeated] * _SEEDS_OF_MOVES, tests[0]]
+    is_unwatched = spec.no_invariants or _needs_black_box(run, failure)
+    for turn in range(_ROUNDS_OF_MOVES if listed else _ROUNDS):
+        for place, each in enumerate(tests):
+            number = turn * len(tests) + place if listed else turn
+            yield replace(each, seed=(spec.seed or 0) + number, no_invariants=is_unwatched)

@@ -70,9 +70,12 @@ class RegressionTest(msgspec.Struct, frozen=True):
 
 
 def regression_test(
-    run: RunDirectory, name: str, player: Player
+    run: RunDirectory, name: str, player: Player, real: RunDirectory | None = None
 ) -> tuple[RegressionTest, Repetition]:
-    """Write the test for a failure into its run. Also return whether that test repeats exactly."""
+    """Write the test for a failure into its run. Also return whether that test repeats exactly.
+
+    If the run only stands in for a `real` one, that gets the test.
+    """
     repetition = Repetition()
     try:
         results, failure = examinable(run, name)
@@ -93,7 +96,9 @@ def regression_test(
             lines = story(small, small.read_results() or {}, sighting)
             if cause := needs_in_words(results, name):
                 lines += ["", cause]
-            file, size = run.path / _REGRESSION, size_of_run(small, sighting)
+            if real is not None:
+                lines += ["", f"The failure was found in {real.spec().env}, and then simulated."]
+            file, size = (real or run).path / _REGRESSION, size_of_run(small, sighting)
             write_atomically(file, in_yaml(small.spec(), failure, size, lines).encode())
             for shown, finding in failures_of(small.read_results() or {}).items():
                 if failure.is_shown_by(shown):

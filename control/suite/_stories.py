@@ -1,7 +1,6 @@
 """Explains the bugs of a suite: finds their causes, shrinks them and writes their reports."""
 
 import os
-import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -12,9 +11,9 @@ import msgspec
 from labrys.checkers.verdict import Verdict
 from labrys.control._secrets.masking import masked
 from labrys.control.environments._backends.table import backend_of
-from labrys.control.interruption import Interruption
+from labrys.control.interruption import Interruption, _Deadline
 from labrys.control.judging._failures.causes import stored_causes
-from labrys.control.judging._failures.names import failures_of, named_failures
+from labrys.control.judging._failures.names import failures_of, named_failures, sentences_of
 from labrys.control.report._bug_report import write_bug_report, write_further_report
 from labrys.control.run._experiments.needed_faults import (
     FINDINGS_MAX,
@@ -24,7 +23,8 @@ from labrys.control.run._experiments.needed_faults import (
 )
 from labrys.control.run._reported_failure import reported_failure
 from labrys.control.run.lifecycle import describe
-from labrys.control.store.run_directory import REPORT, RunDirectory
+from labrys.control.shrinking._in_simulator import examine_in_simulator
+from labrys.control.store.run_directory import _REGRESSION, REPORT, RunDirectory
 from labrys.control.suite._bugs import Bug, bugs_of
 from labrys.control.suite._command import run_labrys
 from labrys.control.suite.record import _replay_command
@@ -45,17 +45,6 @@ Shrink = Callable[[Path, str, float], _Answer | str]
 """Shrinks a run with a failure for so many seconds; returns the result, or why there is none."""
 
 
-class _Deadline(threading.Event):
-    """The request to stop, which a signal or a time on the monotonic clock makes."""
-
-    def __init__(self, asked: threading.Event, until_s: float) -> None:
-        super().__init__()
-        self._asked, self._until_s = asked, until_s
-
-    def is_set(self) -> bool:
-        return self._asked.is_set() or time.monotonic() >= self._until_s
-
-
 def with_causes(
     summary: Summary,
     folder: Path,
@@ -72,11 +61,18 @@ def with_causes(
         place = summary.runs.index(bug.shown)
         run = runs[place]
         directory = RunDirectory(folder.resolve() / str(run.path))
-        if backend_of(run.env).is_simulated and not stop.is_set():
+        if not stop.is_set():
             say(f"examining  {bug.name} in {run.id}, to find its cause")
         reasons: list[str] = []
         try:
-            new = prove_cause(directory, bug.name, stop, why_not=reasons.append)
+            if backend_of(run.env).is_simulated:
+                new = prove_cause(directory, bug.name, stop, why_not=reasons.append)
+            else:
+                new = _from_simulator(directory, bug.name, interruption, until_s, reasons.append)
+                test = f"regression test, from the simulator: {run.path}/{_REGRESSION}"
+                if (directory.path / _REGRESSION).exists():
+                    others = [each for each in run.remarks if not each.endswith(_REGRESSION)]
+                    run = msgspec.structs.replace(run, remarks=[*others, test])
         except Exception as error:  # An error in an experiment never changes a verdict.
             new, reasons = None, [masked(f"an experiment raised {describe(error)}")]
         if new is None:
@@ -94,6 +90,24 @@ def with_causes(
                 remarks=[*run.remarks, *_narrow_names(directory, bug.name)],
             )
     return msgspec.structs.replace(summary, runs=runs)
+
+
+def _from_simulator(
+    run: RunDirectory,
+    name: str,
+    interruption: Interruption,
+    until_s: float,
+    why_not: Callable[[str], object],
+) -> str | None:
+    """Do for a real run what `prove_cause` does, and write its test, unless a hunt has done so."""
+    reason = "the simulator's test of its run has shown none"
+    if not (run.path / _REGRESSION).exists():
+        examined = examine_in_simulator(run, name, interruption, lambda line: None, until_s)
+        reason = examined.no_cause or reason
+    if needs_in_words(results := run.read_results() or {}, name):
+        return sentences_of(results)[name]
+    why_not(reason)
+    return None
 
 
 def _narrow_names(run: RunDirectory, name: str) -> list[str]:

@@ -53,6 +53,8 @@ class Backend(msgspec.Struct, frozen=True, kw_only=True):
     """The nodes were running before the test, and keep running after it."""
     ends_with_labrys: bool = False
     """The nodes cannot outlive labrys, so several tests can also run at the same time."""
+    has_gates: bool = False
+    """labrys can hold the messages of real nodes, which moves need."""
     refused_faults: Mapping[str, str] = {}
     """Why a kind of fault is not available, beyond the capabilities of the environment."""
     refused_events: Mapping[str, str] = {}
@@ -97,6 +99,7 @@ NETNS: Final = replace(
     probe=f"{_HERE}.netns:probe",
     shares_files=True,
     uses_namespaces=True,
+    has_gates=True,
     ends_with_labrys=True,
 )
 DOCKER: Final = replace(
@@ -107,9 +110,14 @@ DOCKER: Final = replace(
     environment_class=f"{_HERE}.docker.environment:DockerEnvironment",
     probe=f"{_HERE}.docker.environment:probe",
     uses_docker=True,
+    has_gates=True,
 )
 IMAGE: Final = replace(
-    DOCKER, name="image", description="containers from the system's own image", owns_processes=False
+    DOCKER,
+    name="image",
+    description="containers from the system's own image",
+    owns_processes=False,
+    has_gates=False,
 )
 COMPOSE: Final = replace(
     _without_faulty_disks(

@@ -18,7 +18,7 @@ import socket
 import struct
 import tempfile
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
 from ipaddress import ip_interface
 from pathlib import Path
@@ -33,13 +33,13 @@ from docker.models.networks import Network
 from docker.types import IPAMConfig, IPAMPool, Mount
 
 from labrys.checkers.text import counted
-from labrys.control.environments.archives import _unpack_file, pack
+from labrys.control.environments.archives import _unpack_file, _unpacking_scripts, pack
 from labrys.control.environments.base import Output, check, on_nodes, output
 from labrys.control.environments.docker import engine
 from labrys.control.environments.docker._containers.images import images_of, mounted_in
 from labrys.control.environments.docker.node_image import ensure_image
 from labrys.control.environments.freeze_gate import Gate
-from labrys.control.environments.shell import BOOT, Shell, program
+from labrys.control.environments.shell import BOOT, Link, Shell, program
 from labrys.control.errors import ClusterError, InternalError, MachineError, UsageError
 
 _HOME: Final = "/var/lib/labrys"
@@ -54,6 +54,7 @@ UNREACHED: Final = (
 _CONTROLLER: Final = 253
 """Only needed if labrys runs in a container itself."""
 _SEND_TIMEOUT_S: Final = 30.0
+_SMALL_BYTES: Final = 1 << 20
 _TCP_SYSCTLS: Final = {"net.ipv4.tcp_rto_max_ms": "1000", "net.ipv4.tcp_retries2": "60"}
 """As in netns.NODE_SYSCTLS; set together or not at all."""
 
@@ -242,7 +243,14 @@ class DockerEnvironment(ContainerNodes):
         self._needs = needs
 
     def upload(self, node: str, files: Mapping[str, bytes]) -> None:
-        """See `ContainerNodes`. The engine cannot see a faulty disk, so the node copies to it."""
+        """See `ContainerNodes`. The engine cannot see a faulty disk, so the node copies to it.
+
+        Small files go through the node's shell, which is ten times as fast as the engine.
+        """
+        if files and sum(map(len, files.values())) <= _SMALL_BYTES:
+            for script in _unpacking_scripts(files, _HOME):
+                check(node, "uploading files", self.run(node, script, timeout_s=_SEND_TIMEOUT_S))
+            return
         if "fuse" not in self._needs or not files:
             super().upload(node, files)
             return
@@ -282,6 +290,10 @@ class DockerEnvironment(ContainerNodes):
                 "docker: a node's address was requested before provision() was called"
             )
         return f"{self._subnet}.{self._nodes.index(node) + 1}"
+
+    def _link_to(self, node: str, argv: Sequence[str]) -> Link:
+        """See `_Linking`."""
+        return _Exec(node, self._containers[node], argv)
 
     def freeze(self, node: str) -> int:
         """Pause the container; return the number of its processes."""
@@ -395,12 +407,12 @@ class DockerEnvironment(ContainerNodes):
 class _Exec:
     """The link to a process that the engine started in a container: a socket with framed output."""
 
-    def __init__(self, node: str, container: Container) -> None:
-        """Raises ClusterError if the engine does not start it."""
+    def __init__(self, node: str, container: Container, argv: Sequence[str] = ()) -> None:
+        """By default it serves scripts. Raises ClusterError if the engine does not start it."""
         assert container.client is not None, "made by a client"
         api = container.client.api
         try:
-            made = api.exec_create(container.id, ["python3", "-c", BOOT], stdin=True)
+            made = api.exec_create(container.id, [*(argv or ("python3", "-c", BOOT))], stdin=True)
             stream: Any = api.exec_start(made["Id"], socket=True)
         except (DockerException, requests.RequestException) as error:
             raise ClusterError(
@@ -408,9 +420,9 @@ class _Exec:
             ) from error
         self._stream = stream  # the SDK's wrapper of the socket; both have to be closed
         self._socket: socket.socket = getattr(stream, "_sock", stream)
-        self._received = bytearray()
+        self._received, self._out = bytearray(), bytearray()
         try:
-            self.send(program())
+            self.send(b"" if argv else program())
         except OSError:
             self.close()
             raise
@@ -426,7 +438,7 @@ class _Exec:
         The engine frames both on one connection: a byte for the stream (1 out, 2 err), three zeros,
         and the length as four bytes, big-endian.
         """
-        out, err = bytearray(), bytearray()
+        out, err = self._out, bytearray()
         while not out.endswith(b"\n"):
             while len(self._received) < 8 or len(self._received) < 8 + self._frame_bytes():
                 self._socket.settimeout(max(0.001, deadline - time.monotonic()))
@@ -439,6 +451,7 @@ class _Exec:
             end = 8 + self._frame_bytes()
             (out if self._received[0] == 1 else err).extend(self._received[8:end])
             del self._received[:end]
+        self._out = bytearray()
         return bytes(out)
 
     def is_alive(self) -> bool:

@@ -66,8 +66,7 @@ def ensure_image(say: Say) -> str:
     minute or, with a slow mirror of Debian, many; `say` gets a line at each step. Raises
     MachineError with the reason and the fix.
     """
-    recipe = _recipe()
-    tag = f"{_REPOSITORY}:{_fingerprint(recipe)}"
+    recipe, tag = _recipe(), _tag()
     with closing(connect()) as client:
         try:
             if not _exists(client, tag):
@@ -93,6 +92,10 @@ def remove_stale_work() -> list[str]:
         for folder in mine:
             shutil.rmtree(folder)
     return [str(folder) for folder in mine]
+
+
+def _tag() -> str:
+    return f"{_REPOSITORY}:{_fingerprint(_recipe())}"
 
 
 def _recipe() -> Path:

@@ -9,7 +9,7 @@ from typing import Any, Final, TypeVar
 import msgspec
 
 from labrys.control.hunt._search import stated_promises
-from labrys.control.hunt._strategies.subject import Subject
+from labrys.control.hunt._strategies.subject import Has, Subject
 from labrys.control.nemesis.package import deal
 from labrys.control.run._experiments.variations import RACING_THREADS
 from labrys.control.spec._scenario.timing import patient_timeout_s
@@ -145,6 +145,8 @@ class Draw:
     def _settings(self) -> Fields:
         """Return options of the system. The first seed lowers all limits, and some seeds none."""
         system, among = self.subject.scenario.system, self.subject.swarm_options
+        if Has.SIMULATOR not in self.subject.has and Has.PEERS in self.subject.has:
+            among = {name: _without_waiting(name, values) for name, values in among.items()}
         if system.aims() or system._speaks_lines:  # Aims lower the limits that they need.
             return self._chosen(among)
         if self.is_first:
@@ -155,6 +157,14 @@ class Draw:
     def _chosen(self, among: Choices) -> Fields:
         chosen = {name: self.rng(name).choice(values) for name, values in among.items()}
         return {name: value for name, value in chosen.items() if value is not None}
+
+
+def _without_waiting(name: str, values: tuple[Any, ...]) -> tuple[Any, ...]:
+    """Leave out the longest of several timeouts, since each election would take real time."""
+    numbers = {value for value in values if isinstance(value, int | float)}
+    if "timeout" not in name or len(numbers) < 2:
+        return values
+    return tuple(value for value in values if value != max(numbers))
 
 
 def _open_options(options: type[msgspec.Struct]) -> set[str]:

@@ -50,18 +50,19 @@ _KINDS_MAX: Final = 4
 """The ten episodes for the pairs and single kinds of such a group fit into one seed."""
 
 
-def _held_kinds(subject: Subject) -> list[str]:
+def held_kinds(subject: Subject) -> list[str]:
+    """Return the allowed kinds of faults that can be conditions."""
     return [kind for kind in conditions.FAILURES if kind in subject.kinds()]
 
 
 def fits_moves(subject: Subject) -> bool:
     """Whether moves can hold some of the allowed kinds of faults on the nodes of a cluster."""
-    return Has.PEERS in subject.has and moves.fits(subject) and bool(_held_kinds(subject))
+    return Has.PEERS in subject.has and moves.fits(subject) and bool(held_kinds(subject))
 
 
 def fits_pivots(subject: Subject) -> bool:
     """Whether pivots can do so."""
-    return rounds.can_pivot(subject) and bool(_held_kinds(subject))
+    return rounds.can_pivot(subject) and bool(held_kinds(subject))
 
 
 def workloads(turn: int) -> Mapping[str, int]:
@@ -94,7 +95,7 @@ def _options(seed: Draw, group: Group) -> Choices:
 
 def _group(seed: Draw) -> Group:
     """Return the group of a seed. Each lap goes on with the other pairs from a different place."""
-    kinds = _held_kinds(seed.subject)
+    kinds = held_kinds(seed.subject)
     first = [
         group._replace(kinds=tuple(kind for kind in group.kinds if kind in kinds))
         for group in _FIRST

@@ -39,6 +39,8 @@ _KEPT: Final = 0.6
 _WITH_ANOTHER: Final = (0.15, 0.7)
 """How often one more kind of fault takes part: in the early turns, and later or beside moves."""
 _EARLY_TURNS: Final = 11
+_FEW_ROUNDS: Final = 7
+_BUSY_RATE: Final = 300.0
 
 _Faults = Mapping[str, Mapping[str, Any]]
 
@@ -110,8 +112,9 @@ def draw(seed: Draw) -> Fields:
     has_moves &= subject.flags.isdisjoint((*NOT_WITH_MOVES, "time_limit"))
     is_late = has_moves or seed.turn >= _EARLY_TURNS
     fields = _of_sort(seed, _sort(seed, has_moves=has_moves), _WITH_ANOTHER[is_late], {})
-    # This may be the only seed for which a hunt on real nodes has the time.
-    if seed.is_first and Has.SIMULATOR not in subject.has and "partition" in subject.kinds():
+    # A hunt on real nodes may have no time for another of these, and gates lose no connections.
+    is_first = seed.turn == 0 and Has.SIMULATOR not in subject.has
+    if is_first and "partition" in subject.kinds():
         fields["faults"] = seed.faults(["partition"])["faults"] | fields["faults"]
     return fields
 
@@ -119,6 +122,17 @@ def draw(seed: Draw) -> Fields:
 def with_conditions(seed: Draw, kinds: Sequence[str], nodes: int, options: Choices) -> Fields:
     """Return a test whose pivots hold these kinds of faults on nodes."""
     fields = _of_sort(seed, _UNDER_CONDITIONS._replace(nodes=nodes), 0, options)
+    return fields | {"faults": fields["faults"] | {kind: seed.extra(kind) for kind in kinds}}
+
+
+def in_short(
+    seed: Draw, pivots: str, kinds: Sequence[str], nodes: int, options: Choices, is_busy: bool
+) -> Fields:
+    """Return a test with a few pivots for real nodes, which hold these kinds of faults."""
+    sort = _LOST_SNAPSHOTS if pivots == _SNAPSHOTS.pivots else _UNDER_CONDITIONS
+    rate = (_BUSY_RATE,) if is_busy else sort.rate
+    sort = sort._replace(pivots=pivots, rounds=(_FEW_ROUNDS,), nodes=nodes, rate=rate)
+    fields = _of_sort(seed, sort, 0, options)
     return fields | {"faults": fields["faults"] | {kind: seed.extra(kind) for kind in kinds}}
 
 
@@ -157,6 +171,8 @@ def _sort(seed: Draw, *, has_moves: bool) -> _Sort:
     load, in which clients repeat their requests.
     """
     spec, subject = seed.spec, seed.subject
+    if Has.ONLY_PEERS in subject.has and Has.SIMULATOR not in subject.has and not spec.pivots:
+        return _MIXED  # The strategy `tours` has the pivots.
     if has_moves:
         sort = seed.deal("sort", _BESIDE_MOVES)
     else:

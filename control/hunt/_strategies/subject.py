@@ -37,6 +37,8 @@ ROUTINE: Final = (RESTART, AGE, "fragment")
 """The kinds of faults that are ordinary events rather than failures, like a system's own."""
 UNDER_LOAD: Final = "at: maintenance"
 """In `Subject.flags`, this says that all faults wait for maintenance."""
+NO_GATES: Final = "no gates"
+"""Among the fields that were asked for, this says that gates do not work on this machine."""
 _TIMINGS: Final = ("moves", "pivots", "fault_rounds", "fault_plan", "operations")
 _GOSSIPED: Final = ("set-full", "counter")
 
@@ -59,6 +61,8 @@ class Has(Flag):
     WORKERS = auto()
     STEPS = auto()
     """Peers write to disk and use sockets in the simulator, so that protocol steps show."""
+    GATES = auto()
+    """labrys can hold the messages of real nodes."""
     DEPENDENCY = auto()
     """A role has a port but does not serve the clients, like the database of an application."""
     DISK = auto()
@@ -119,6 +123,7 @@ class Subject:
             Has.SEVERAL_NODES: self.nodes > 1,
             Has.WORKERS: self.workers(),
             Has.STEPS: backend.is_simulated and backend.has_network and shows_steps,
+            Has.GATES: backend.has_gates and NO_GATES not in self.asked_for,
             Has.DEPENDENCY: self.dependencies(),
             Has.DISK: with_data,
             Has.WATCHED_DISK: is_watched and with_data,

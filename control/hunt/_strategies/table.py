@@ -20,6 +20,7 @@ from labrys.control.hunt._strategies import (
     pairs,
     rounds,
     steady,
+    tours,
 )
 from labrys.control.hunt._strategies.draw import LAP, Draw, Fields
 from labrys.control.hunt._strategies.subject import UNDER_LOAD, Has, Subject
@@ -47,6 +48,10 @@ class Strategy(NamedTuple):
     """The options that rule it out; see `Subject.flags`."""
     workloads: Callable[[int], Mapping[str, int]] = lambda turn: {}
     """Returns how much more often than usual a seed chooses some workloads."""
+
+    def preferred(self, subject: Subject, turn: int) -> Mapping[str, int]:
+        """Return the same for a system."""
+        return tours.workloads(subject, turn) if self is TOURS else self.workloads(turn)
 
 
 class Row(NamedTuple):
@@ -83,6 +88,7 @@ MAINTENANCE: Final = Strategy(
     "maintenance", maintenance.draw, maintenance.kinds, _NOT_LOADED, maintenance.workloads
 )
 ROUNDS: Final = Strategy("rounds", rounds.draw, Subject.kinds, _NOT_ROUNDS, rounds.workloads)
+TOURS: Final = Strategy("tours", tours.draw, tours.fits, (*_NOT_ROUNDS, "pivots"))
 STEADY: Final = Strategy("steady", steady.draw, lambda subject: True, (*_OWN_TIMING, APPLICATION))
 FULL: Final = Strategy("full", full.draw, full.fits, _NOT_FULL)
 EPISODES: Final = "episodes"
@@ -94,12 +100,15 @@ def _small(purpose: episodes.Purpose, needs: Has = _QUICK, unless: Has = Has.AIM
     return Row(strategy, needs | _QUICK, unless | Has.AIMS)
 
 
+_TOUR: Final = Row(TOURS, _QUICK | _CLUSTER, unless=Has.SIMULATOR)
 _PROTOCOL: Final = (
     Row(MOVES, _QUICK | Has.STEPS | _CLUSTER),
     Row(PAIRS, _QUICK | Has.STEPS),
     Row(MOVES, _QUICK | Has.STEPS),
     Row(PAIRS, _QUICK | Has.STEPS | _CLUSTER),
-    Row(REAL_PAIRS, _QUICK | Has.PEERS, unless=Has.STEPS),
+    Row(REAL_PAIRS, _QUICK | Has.PEERS | Has.SIMULATOR, unless=Has.STEPS),
+    Row(REAL_PAIRS, _QUICK | Has.PEERS, unless=Has.SIMULATOR | _CLUSTER),
+    *[_TOUR] * 2,
     Row(STEADY, Has.AIMS),
     Row(ROUNDS, _QUICK | _CLUSTER),
     Row(ALONE, Has.STEPS),
@@ -121,12 +130,15 @@ _LIKELY: Final = (
     _small(episodes.COMMANDS, _CLUSTER),
 )
 TABLE: Final = (
+    *[_TOUR] * 3,
     Row(ROUNDS, _QUICK | Has.PEERS, unless=Has.SIMULATOR),
+    *[_TOUR] * 6,
     *_LIKELY,
     _small(episodes.OVERLOAD, Has.DEPENDENCY),
     _small(episodes.PAUSES, unless=_CLUSTER),
     _small(episodes.POWER, unless=_CLUSTER),
     *_PROTOCOL,
+    Row(FULL, _CLUSTER),
     *[Row(MOVES, _QUICK | Has.STEPS | _CLUSTER)] * 3,
     _small(episodes.HOURS, Has.DEPENDENCY),
     _small(episodes.DISK_ERRORS),
@@ -139,7 +151,7 @@ TABLE: Final = (
     *_STORAGE,
     _small(episodes.RACING_CRASHES, Has.SIMULATOR, unless=_CLUSTER | Has.DEPENDENCY),
     *_PROTOCOL,
-    Row(FULL),
+    Row(FULL, unless=_CLUSTER),
     _small(episodes.RACES),
     _small(episodes.ABANDONED, unless=Has.SEVERAL_NODES),
     *_STORAGE,

@@ -10,11 +10,14 @@ from typing import Final
 import msgspec
 
 from labrys.checkers.verdict import Verdict
+from labrys.control.environments._backends.table import DOCKER, backend_of
+from labrys.control.hunt._search.first_run import FIRST_RUN
 from labrys.control.hunt._strategies.full import WRITING_MAX_S
 from labrys.control.hunt._workers.under_way import of_first
 from labrys.control.hunt._workers.watch import Watch
 from labrys.control.hunt.trial import FINDINGS, Hunted, RunAll, Trial
 from labrys.control.interruption import Interruption
+from labrys.control.run._deployment.turn import Turn
 from labrys.control.run.attempt import Ended, Forked, wait_forked
 from labrys.control.store.run_directory import RunDirectory
 
@@ -30,41 +33,71 @@ def real_pool(
     Runs that are under way at the end undo their faults and remove their nodes first. Those that
     `stop` has ended count only if they are invalid.
     """
-    under_way: dict[Forked, int] = {}
-    preload_s = math.inf if trial.spec.preload else WRITING_MAX_S
-    stop.doing = lambda: of_first(
-        {seed: path for run, seed in under_way.items() if (path := run._directory())}
-    )
+    pool = _Pool(jobs, trial, runs_dir, interruption, stop)
+    try:
+        yield pool.run_all
+    finally:
+        for _, ended in _ended(pool.under_way, interruption):
+            _remove(ended)
 
-    def run_all(seeds: Sequence[int]) -> Iterator[Hunted]:
-        to_do = iter(seeds)
-        while not stop.is_set():
-            for seed in itertools.islice(to_do, jobs - len(under_way)):
-                spec = trial.spec_of(seed)
-                run = Forked(
-                    spec,
-                    runs_dir,
-                    lambda _: True,
-                    to_the_end=trial._goes_on,
-                    _draw=False,
-                    _preload_s=preload_s,
-                )
-                under_way[run] = seed
-            if not under_way:
+
+class _Pool:
+    """In Docker, one more seed than `jobs` is under way, and waits for its `Turn`."""
+
+    def __init__(
+        self, jobs: int, trial: Trial, runs_dir: Path, interruption: Interruption, stop: Watch
+    ) -> None:
+        self._trial, self._runs_dir = trial, runs_dir
+        self._interruption, self._stop = interruption, stop
+        self._takes_turns = backend_of(trial.spec.env) is DOCKER
+        self._size = jobs + self._takes_turns
+        self._turns: dict[int, Turn] = {}
+        self.under_way: dict[Forked, int] = {}
+        stop.doing = lambda: of_first(
+            {seed: path for run, seed in self.under_way.items() if (path := run._directory())}
+        )
+
+    def run_all(self, seeds: Sequence[int]) -> Iterator[Hunted]:
+        """See `RunAll`. After the first run, it expects the first seed."""
+        under_way, is_first_run = self.under_way, seeds[:1] == [FIRST_RUN]
+        ahead = [self._trial.spec.seed or 0] if is_first_run and self._takes_turns else []
+        begun = {*under_way.values()}
+        to_do = (seed for seed in itertools.chain(seeds, ahead) if seed not in begun)
+        while not self._stop.is_set():
+            while self._has_room() and (seed := next(to_do, None)) is not None:
+                self._begin(seed)
+            if not (due := [run for run, seed in under_way.items() if seed not in ahead]):
                 return
-            for run in wait_forked([*under_way], _POLL_S):
-                yield _hunted(trial, under_way.pop(run), run.ended())
-        for seed, ended in _ended(under_way, interruption):
-            if ended.verdict is not Verdict.ERROR and ended.path is not None:
-                yield _hunted(trial, seed, ended)
+            for run in wait_forked(due, _POLL_S):
+                if turn := self._turns.get(seed := under_way.pop(run)):
+                    turn.end()  # Its process may have died.
+                yield _hunted(self._trial, seed, run.ended())
+        for seed, ended in _ended(under_way, self._interruption):
+            has_begun = seed not in self._turns or self._turns[seed].has_begun
+            if ended.verdict is not Verdict.ERROR and ended.path and has_begun and seed in seeds:
+                yield _hunted(self._trial, seed, ended)
             else:
                 _remove(ended)
 
-    try:
-        yield run_all
-    finally:
-        for _, ended in _ended(under_way, interruption):
-            _remove(ended)
+    def _has_room(self) -> bool:
+        are_set_up = all(turn.is_set_up for turn in self._turns.values())
+        return len(self.under_way) < self._size and are_set_up
+
+    def _begin(self, seed: int) -> None:
+        trial = self._trial
+        if self._takes_turns:
+            self._turns = {each: self._turns[each] for each in self.under_way.values()}
+            self._turns[seed] = Turn(after=next(reversed(self._turns.values()), None))
+        run = Forked(
+            trial.spec_of(seed),
+            self._runs_dir,
+            lambda _: True,
+            to_the_end=trial._goes_on,
+            _draw=False,
+            _preload_s=math.inf if trial.spec.preload else WRITING_MAX_S,
+            _turn=self._turns.get(seed),
+        )
+        self.under_way[run] = seed
 
 
 def _hunted(trial: Trial, seed: int, ended: Ended) -> Hunted:

@@ -60,19 +60,17 @@ class ConditionEpisodes:
 
     def of_failures(self, themes: Sequence[Episode]) -> list[Episode]:
         """Return one turn of the episodes with failures, some of which build on these themes."""
-        own: dict[str, list[Episode]] = {
-            DISK: [self._slow_flush, self._slow_flush, self._slow_vote, self._lost_flush],
-            DELAY: [self._deaf_leader, self._two_candidates] * 2,
-            CLOCK: [self._clock_set_back, self._clock_set_back, self._clock_set_ahead],
-            LEADERSHIP: [self._handover] * 3,
-            MEMBERSHIP: [self._interrupted_removal] * 2 + [self._removed_nodes] * 2,
-            CORRUPT: [partial(self._damaged_pivot, damage) for damage in _DAMAGES],
-        }
-        own[DISK] += [self._failing_flush, self._failing_disk, self._full_leader]
+        own = self._own()
         groups: list[Sequence[str]] = [*combinations(self._failures, 2)]
         groups += [(kind,) for kind in self._failures if kind not in own or not groups]
         held = [partial(self._held_through, self._pick(*themes), kinds) for kinds in groups]
         return [*held, *(episode for kind in self._failures for episode in own.get(kind, ()))]
+
+    def of_own(self) -> list[Episode]:
+        """Return each episode that was written for its kinds, if all of them have some."""
+        own = self._own()
+        kinds = self._failures if own.keys() >= {*self._failures} else ()
+        return [*dict.fromkeys(episode for kind in kinds for episode in own[kind])]
 
     def of_routine(self) -> list[Episode]:
         """Return one turn of the episodes with graceful stops and the user's own faults."""
@@ -85,6 +83,18 @@ class ConditionEpisodes:
         if AGE in self._kinds:
             yield self._move(LEADER, away=(), under=(Condition(kind=AGE),), writes=2)
             yield self._move(restart=1.0)
+
+    def _own(self) -> dict[str, list[Episode]]:
+        own: dict[str, list[Episode]] = {
+            DISK: [self._slow_flush, self._slow_flush, self._slow_vote, self._lost_flush],
+            DELAY: [self._deaf_leader, self._two_candidates] * 2,
+            CLOCK: [self._clock_set_back, self._clock_set_back, self._clock_set_ahead],
+            LEADERSHIP: [self._handover] * 3,
+            MEMBERSHIP: [self._interrupted_removal] * 2 + [self._removed_nodes] * 2,
+            CORRUPT: [partial(self._damaged_pivot, damage) for damage in _DAMAGES],
+        }
+        own[DISK] += [self._failing_flush, self._failing_disk, self._full_leader]
+        return own
 
     def _under(self, *wanted: Condition) -> tuple[Condition, ...]:
         """Return the conditions that the test allows. The user's own options take priority."""

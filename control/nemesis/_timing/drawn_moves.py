@@ -50,10 +50,12 @@ def drawn_moves(
     *,
     has_minority: bool,
     has_files: bool,
+    is_real: bool = False,
 ) -> list[Move]:
     """Return `count` moves that use these kinds of faults, and respect their options.
 
-    `has_files` says whether the file operations of the nodes can be seen.
+    `has_files` says whether the file operations of the nodes can be seen. A move on real nodes
+    takes about a second, so if it `is_real`, the list has each episode once before any comes again.
     """
     dice = Dice(faults, rng, has_minority=has_minority, has_files=has_files)
     options = faults if isinstance(faults, Mapping) else {}
@@ -61,7 +63,9 @@ def drawn_moves(
     others = [kind for kind in faults if kind not in KINDS and has_minority]
     under = ConditionEpisodes(dice, others, limited)
     ending = [*under.ending()][: count // 2]
-    return [*islice(_endless(dice, _Themes(dice), under), count - len(ending)), *ending]
+    order = _without_repeats if is_real else _endless
+    drawn = [*islice(order(dice, _Themes(dice), under), count - len(ending)), *ending]
+    return [*map(_before, drawn, [*drawn[1:], Move()])] if is_real else drawn
 
 
 def with_commands(moves: Sequence[Move], kinds: Sequence[str], rng: random.Random) -> list[Move]:
@@ -95,6 +99,22 @@ def _endless(dice: Dice, themes: "_Themes", under: ConditionEpisodes) -> Iterato
         order.insert(rng.randint(len(order) // 2, len(order)), themes.snapshots)
         for episode in order:
             yield from episode()
+
+
+def _without_repeats(dice: Dice, themes: "_Themes", under: ConditionEpisodes) -> Iterator[Move]:
+    """Yield each episode in turn. Those written for a condition replace the plain ones."""
+    plain, rng = [*dict.fromkeys(themes.usual())], dice.rng
+    episodes = under.of_own() or under.of_failures(plain) or [*plain, themes.snapshots]
+    while True:
+        order = [*episodes, *under.of_routine()]
+        for episode in rng.sample(order, len(order)):
+            yield from episode()
+        episodes = [*under.of_own(), *under.of_failures(plain)[:_PLAIN_EPISODES]] or episodes
+
+
+def _before(move: Move, following: Move) -> Move:
+    """Leave out the last reads before a power failure. Real ones leave the time for a flush."""
+    return move if following.restart in (None, KILL) else replace(move, read_last=False)
 
 
 class _Themes:

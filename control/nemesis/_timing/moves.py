@@ -14,7 +14,7 @@ a message to a peer that follows a write to disk, such as a vote.
 Other kinds of faults last across moves as `conditions`.
 
 Since a move names no node and no time, it keeps its meaning when others are removed. This module
-has the format; `drawn_moves` draws lists, and `labrys.control.sim._moves` plays them.
+has the format; `drawn_moves` draws lists, and `labrys.control._moves` plays them.
 """
 
 from collections.abc import Collection, Mapping, Sequence

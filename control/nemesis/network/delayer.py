@@ -39,14 +39,77 @@ _COPY_META, _COPY_PACKET = 1, 2
 _COPY_BYTES = 4
 """Bytes to copy of each packet: the kernel gives the length of a packet only with a copy."""
 _FAIL_OPEN, _GSO = 1, 4
-_PACKET_HDR, _VERDICT_HDR, _CAP_LEN = 1, 2, 13
+_PACKET_HDR, _VERDICT_HDR, _PAYLOAD, _CAP_LEN = 1, 2, 10, 13
 _DROP, _ACCEPT = 0, 1
 _MAXLEN = 65_000
 _BUFFER_S = 1.0
 
 
-class Delayer:
+class _Queue:
     """One queue of this network namespace."""
+
+    def __init__(self, number: int, copied_bytes: int, *, splits: bool = False) -> None:
+        """Receive the first `copied_bytes` of each packet. If it `splits`, the kernel cuts large
+        TCP segments into packets, as on a real link.
+
+        Raises OSError if the kernel has no such queue, or another process uses it.
+        """
+        self._number = number
+        self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER)
+        self._socket.bind((0, 0))
+        try:
+            self._socket.setsockopt(socket.SOL_SOCKET, _SO_RCVBUFFORCE, _BUFFER_BYTES)
+        except PermissionError:  # in a user namespace
+            self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _BUFFER_BYTES)
+        self._socket.setsockopt(_SOL_NETLINK, _NO_ENOBUFS, 1)
+        copied = struct.pack(">IB", copied_bytes, _COPY_PACKET if copied_bytes else _COPY_META)
+        mask = struct.pack(">I", _FAIL_OPEN | _GSO)
+        flags = struct.pack(">I", _FAIL_OPEN) if splits else mask
+        for attributes in (
+            _attribute(_CFG_CMD, struct.pack(">BxH", _BIND, socket.AF_INET)),
+            _attribute(_CFG_PARAMS, copied),
+            _attribute(_CFG_MAXLEN, struct.pack(">I", _MAXLEN)),
+            _attribute(_CFG_MASK, mask) + _attribute(_CFG_FLAGS, flags),
+        ):
+            self._send(_CONFIG, _REQUEST | _ACK, attributes)
+            for kind, body in _messages(self._socket.recv(1 << 16)):
+                (code,) = struct.unpack_from("=i", body)
+                if kind == _ERROR and code:
+                    raise OSError(-code, f"queue {number}: {os.strerror(-code)}")
+        self._socket.setblocking(False)
+
+    def fileno(self) -> int:
+        """Return the descriptor that is readable when packets have come."""
+        return self._socket.fileno()
+
+    def packets(self) -> Iterator[tuple[int, int, bytes]]:
+        """Yield each packet that has come; see `_packet`."""
+        while True:
+            try:
+                data = self._socket.recv(1 << 16)
+            except BlockingIOError:
+                return
+            yield from (_packet(body) for kind, body in _messages(data) if kind == _PACKET)
+
+    def accept(self, packet: int) -> None:
+        """Let the packet with this number pass."""
+        self._judge(packet, _ACCEPT)
+
+    def drop(self, packet: int) -> None:
+        """Drop the packet with this number."""
+        self._judge(packet, _DROP)
+
+    def _judge(self, packet: int, verdict: int) -> None:
+        attribute = _attribute(_VERDICT_HDR, struct.pack(">II", verdict, packet))
+        self._send(_VERDICT, _REQUEST, attribute)
+
+    def _send(self, kind: int, flags: int, attributes: bytes) -> None:
+        body = struct.pack(">BBH", socket.AF_UNSPEC, 0, self._number) + attributes
+        self._socket.send(struct.pack("=IHHII", 16 + len(body), kind, flags, 0, 0) + body)
+
+
+class Delayer:
+    """Delays the packets of one queue."""
 
     def __init__(
         self,
@@ -62,7 +125,7 @@ class Delayer:
 
         Raises OSError if the kernel has no such queue, or another process uses it.
         """
-        self._queue = queue
+        self._queue = _Queue(queue, _COPY_BYTES if bits_s else 0, splits=bool(bits_s))
         self._delay_s, self._jitter_s, self._reorder = delay_s, jitter_s, reorder
         self._bits_s = bits_s
         self._rng = random.Random(seed)
@@ -76,10 +139,6 @@ class Delayer:
         self._last_release = 0.0
         self._busy_s = 0.0
         """How long the link was busy."""
-        self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER)
-        self._socket.bind((0, 0))
-        self._configure()
-        self._socket.setblocking(False)
 
     def run(self, until: int) -> None:
         """Serve until the descriptor `until` is readable."""
@@ -88,7 +147,7 @@ class Delayer:
             while self._held and self._held[0][0] <= now:
                 self._release(now)
             wait = self._held[0][0] - now if self._held else None
-            ready, _, _ = select.select([self._socket.fileno(), until], [], [], wait)
+            ready, _, _ = select.select([self._queue.fileno(), until], [], [], wait)
             if until in ready:
                 return
             if ready:
@@ -127,57 +186,21 @@ class Delayer:
             "asked_kbit_s": round(self._bits_s / 1e3, 3),
         }
 
-    def _configure(self) -> None:
-        try:
-            self._socket.setsockopt(socket.SOL_SOCKET, _SO_RCVBUFFORCE, _BUFFER_BYTES)
-        except PermissionError:  # in a user namespace
-            self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _BUFFER_BYTES)
-        self._socket.setsockopt(_SOL_NETLINK, _NO_ENOBUFS, 1)
-        if self._bits_s:
-            # Without GSO the kernel splits large TCP segments into packets, as on a real link.
-            flags, copied = struct.pack(">I", _FAIL_OPEN), (_COPY_BYTES, _COPY_PACKET)
-        else:
-            flags, copied = struct.pack(">I", _FAIL_OPEN | _GSO), (0, _COPY_META)
-        mask = struct.pack(">I", _FAIL_OPEN | _GSO)
-        for attributes in (
-            _attribute(_CFG_CMD, struct.pack(">BxH", _BIND, socket.AF_INET)),
-            _attribute(_CFG_PARAMS, struct.pack(">IB", *copied)),
-            _attribute(_CFG_MAXLEN, struct.pack(">I", _MAXLEN)),
-            _attribute(_CFG_MASK, mask) + _attribute(_CFG_FLAGS, flags),
-        ):
-            self._send(_CONFIG, _REQUEST | _ACK, attributes)
-            for kind, body in _messages(self._socket.recv(1 << 16)):
-                (code,) = struct.unpack_from("=i", body)
-                if kind == _ERROR and code:
-                    raise OSError(-code, f"queue {self._queue}: {os.strerror(-code)}")
-
-    def _send(self, kind: int, flags: int, attributes: bytes) -> None:
-        body = struct.pack(">BBH", socket.AF_UNSPEC, 0, self._queue) + attributes
-        self._socket.send(struct.pack("=IHHII", 16 + len(body), kind, flags, 0, 0) + body)
-
     def _take_in(self) -> None:
-        while True:
-            try:
-                data = self._socket.recv(1 << 16)
-            except BlockingIOError:
-                return
+        for number, size_bytes, _ in self._queue.packets():
             now = time.monotonic()
-            for kind, body in _messages(data):
-                if kind != _PACKET:
+            due = now + self._delay_s + self._rng.uniform(-1, 1) * self._jitter_s
+            if self._bits_s:
+                if self._line_free - now > _BUFFER_S:
+                    self._dropped += 1
+                    self._queue.drop(number)
                     continue
-                number, size_bytes = _number_and_size(body)
-                due = now + self._delay_s + self._rng.uniform(-1, 1) * self._jitter_s
-                if self._bits_s:
-                    if self._line_free - now > _BUFFER_S:
-                        self._dropped += 1
-                        self._judge(number, _DROP)
-                        continue
-                    self._queued += self._line_free > now
-                    self._line_free = max(now, self._line_free) + 8 * size_bytes / self._bits_s
-                    due = max(due, self._line_free)
-                if not self._reorder:
-                    due = self._last_due = max(due, self._last_due)
-                heapq.heappush(self._held, (due, number, now, size_bytes))
+                self._queued += self._line_free > now
+                self._line_free = max(now, self._line_free) + 8 * size_bytes / self._bits_s
+                due = max(due, self._line_free)
+            if not self._reorder:
+                due = self._last_due = max(due, self._last_due)
+            heapq.heappush(self._held, (due, number, now, size_bytes))
 
     def _release(self, now: float) -> None:
         _, number, came, size_bytes = heapq.heappop(self._held)
@@ -186,11 +209,7 @@ class Delayer:
         self._bytes += size_bytes
         self._busy_s += now - max(came, self._last_release)
         self._last_release = now
-        self._judge(number, _ACCEPT)
-
-    def _judge(self, number: int, verdict: int) -> None:
-        attribute = _attribute(_VERDICT_HDR, struct.pack(">II", verdict, number))
-        self._send(_VERDICT, _REQUEST, attribute)
+        self._queue.accept(number)
 
 
 def _attribute(kind: int, data: bytes) -> bytes:
@@ -206,9 +225,9 @@ def _messages(data: bytes) -> Iterator[tuple[int, bytes]]:
         place += length + (-length % 4)
 
 
-def _number_and_size(body: bytes) -> tuple[int, int]:
-    """Return a packet's number, and its length if it was requested, else 0."""
-    number, size_bytes = -1, 0
+def _packet(body: bytes) -> tuple[int, int, bytes]:
+    """Return a packet's number, its length if it was copied in part (else 0), and the copy."""
+    number, size_bytes, copy = -1, 0, b""
     place = 4  # behind family, version and queue
     while place + 4 <= len(body):
         length, kind = struct.unpack_from("=HH", body, place)
@@ -216,10 +235,12 @@ def _number_and_size(body: bytes) -> tuple[int, int]:
             (number,) = struct.unpack_from(">I", body, place + 4)
         elif kind & 0x3FFF == _CAP_LEN:
             (size_bytes,) = struct.unpack_from(">I", body, place + 4)
+        elif kind & 0x3FFF == _PAYLOAD:
+            copy = body[place + 4 : place + length]
         place += length + (-length % 4)
     if number < 0:
         raise ValueError("a packet without a header")
-    return number, size_bytes
+    return number, size_bytes, copy
 
 
 def main(argv: list[str]) -> None:

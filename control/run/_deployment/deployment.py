@@ -26,6 +26,7 @@ from labrys.control.run._deployment.paused import Paused
 from labrys.control.run._deployment.probing import HarmedError, accepted_by_system
 from labrys.control.run._deployment.recovery import Recovery
 from labrys.control.run._deployment.supervision import Supervision
+from labrys.control.run._deployment.turn import Turn
 from labrys.control.run._diagnostics.crash_watch import CrashWatch
 from labrys.control.run._diagnostics.data import DataCopies
 from labrys.control.run._diagnostics.leaders import LeaderWatch
@@ -34,7 +35,7 @@ from labrys.control.run._diagnostics.packets import PacketCapture
 from labrys.control.run._diagnostics.resource_watch import ResourceWatch
 from labrys.control.run._diagnostics.tested import learn_secrets_of, record_tested
 from labrys.control.run._diagnostics.transcriber import Transcriber
-from labrys.control.run.stage import make_stage
+from labrys.control.run.stage import RealStage, make_stage
 from labrys.control.spec._project.secret_options import with_secrets
 from labrys.control.spec._scenario import lead_in, set_up
 from labrys.control.spec._scenario.scenario import Scenario
@@ -48,6 +49,7 @@ from labrys.workloads.client import UnavailableError
 from labrys.workloads.register import Values
 
 if TYPE_CHECKING:
+    from labrys.control._moves.nodes import Nodes
     from labrys.control.sim.own.stage import OwnStage
 
 OnFirstStart = Callable[[ProcessSystem, Sequence[str]], None]
@@ -78,6 +80,9 @@ class Deployment:
         """The lines of the backend, for a run that takes the deployment over."""
         self.stage = stage = make_stage(scenario, directory.path, self._tell, lambda: self._stop())
         self.system = stage.system
+        self.gates = stage.gates if isinstance(stage, RealStage) else None
+        self.turn: Turn | None = None
+        """In a hunt, its nodes may be created while the previous seed is still running."""
         self.leaders = LeaderWatch(scenario.spec.system, stage, directory.path)
         self._log_files = LogFiles(scenario.backend, stage.system, self._tell)
         self._prepare_faults(scenario, directory)
@@ -157,12 +162,19 @@ class Deployment:
             self._tell(unused)
         remove_leftovers(scenario.spec.env, self._tell)
         env.provision()
+        if self.gates is not None:
+            self.gates.start()
+        if self.turn is not None and isinstance(self.stage, RealStage):
+            with self.stage.not_counted():
+                self.turn.wait()
         self.has_nodes = True
         system.install_all()
         learn_secrets_of(system)
         self._log_files.begin()
         if scenario.spec.capture_packets:
             self._capture.begin()
+        if isinstance(self.stage, RealStage):
+            self.stage.watch_disks()
         if not set_up.can_be_shared(scenario):
             self.nemesis.setup()
         system.environ = {node: self.nemesis.environ(node) for node in env.nodes}
@@ -201,6 +213,8 @@ class Deployment:
         if scenario.spec.seed != set_up.seed_of(scenario.spec):
             self.stage._reseed(scenario.spec)
         system._end_set_up()
+        if self.turn is not None:
+            self.turn.end_set_up()
         self.supervisor.end_set_up()
         if self.stage.is_real:
             self.transcriber.ask_versions()
@@ -244,6 +258,20 @@ class Deployment:
             )
             self._is_harmed_by_text = True
         return not self._is_harmed_by_text
+
+    @contextmanager
+    def moved_nodes(self) -> Iterator["Nodes"]:
+        """Yield the nodes as the player of moves sees them."""
+        if self.gates is None:
+            from labrys.control.sim._moved import SimulatedNodes
+
+            yield SimulatedNodes(self.stage.env)
+            return
+        from labrys.control._moves.real_nodes import RealNodes
+
+        nodes = RealNodes(self.system, self.gates, self.stage.clock_ns)
+        with nodes.played(self._ledger):
+            yield nodes
 
     def record_tested(self) -> None:
         """Record which files and programs are being tested."""
@@ -302,6 +330,11 @@ class Deployment:
         elif self.has_nodes:
             with step("stop the nodes"):
                 self.system.stop_all()
+        if self.turn is not None:
+            self.turn.end()
+        if self.gates is not None:
+            with step("end the gates"):
+                self.gates.end()
         if self.has_nodes and wants_data():
             with step("copy the data"):
                 backend = self.scenario.backend

@@ -1,14 +1,15 @@
 """Turns a recorded run into a test whose steps can be changed one by one."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 import msgspec
 from msgspec.structs import replace
 
-from labrys.control.environments._backends.table import backend_of
+from labrys.control.environments._backends.table import backend_for, backend_of
+from labrys.control.nemesis._timing.moves import NEWCOMER, OTHER, Move
 from labrys.control.spec.spec import Spec, _native_fields, resolve
-from labrys.control.store.plans import faults_in, operations_in, time_limit_of
+from labrys.control.store.plans import PlayedMove, faults_in, moves_in, operations_in, time_limit_of
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems._programs.fault_limits import READ_ONLY
 from labrys.control.systems.registry import faults_in_file_of, find_system
@@ -36,6 +37,32 @@ def with_listed_steps(run: RunDirectory) -> Spec:
         moves=default.moves,
         rate=default.rate,
     )
+
+
+def with_played_moves(run: RunDirectory, env: str) -> Spec | None:
+    """Return the test that plays the moves of a run in `env`; None if that is not possible.
+
+    Raises UsageError for any other part of the test that `env` does not have.
+    """
+    spec = run.spec()
+    backend = backend_for(env, spec.system, find_system(spec.system))
+    if spec.moves is None or not (backend.is_simulated or backend.has_gates):
+        return None
+    played = moves_in(run)
+    listed = [each.move for each in played] if backend.runs_programs else [*_without_files(played)]
+    return in_environment(replace(spec, moves=listed), env) if listed else None
+
+
+def _without_files(played: Sequence[PlayedMove]) -> Iterator[Move]:
+    """Yield moves for nodes without file operations: such a crash begins the next move instead."""
+    crashed: Move | None = None
+    for each in played:
+        move = replace(each.move.without_file_crash(), slow_files=False)
+        if crashed is not None:
+            pivot = NEWCOMER if crashed.file_of == OTHER else crashed.pivot
+            move = replace(move, restart=crashed.crash, pivot=pivot)
+        crashed = each.move if each.has_ended_early and each.move.crash else None
+        yield move if crashed is None else replace(move, read_last=False)
 
 
 def in_environment(spec: Spec, env: str) -> Spec:

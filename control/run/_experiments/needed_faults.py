@@ -146,6 +146,12 @@ def inherit_cause(shrunk: RunDirectory, original: RunDirectory, failure: Failure
     return True
 
 
+def borrow_cause(run: RunDirectory, failure: Failure, sentence: str) -> None:
+    """Give the failure of a real run the cause that the simulator has shown for it."""
+    said = f"In the simulator, {sentence[:1].lower()}{sentence[1:]}"
+    _amend(run, run.read_results() or {}, failure, None, said, "")
+
+
 def _steps_of(spec: Spec) -> list[tuple[str, object]]:
     """Return the steps that a cause speaks of: the faults, or without any the operations."""
     if spec.fault_plan:
@@ -190,7 +196,7 @@ def _amend(
     run: RunDirectory,
     results: dict[str, Any],
     failure: Failure,
-    needs: Needs,
+    needs: Needs | None,
     sentence: str,
     label: str,
 ) -> None:

@@ -2,7 +2,7 @@
 
 The recorded times are of little use there. A simulated fault takes no time, and a simulated program
 starts in milliseconds, so real steps would overtake each other. These tests keep the order of the
-steps instead, and add time after each. Moves need nothing more, since the history has their faults.
+steps instead, and add time after each. Where the nodes have gates, `real_moves` repeats moves.
 
 A fault waits for its own event if real nodes can show it, and otherwise for the nearest one. Real
 nodes also elect other leaders and schedule their threads differently. Every second test therefore
@@ -32,6 +32,7 @@ from labrys.control.run._experiments.listed import (
     with_clients,
     with_listed_steps,
 )
+from labrys.control.run._experiments.real_moves import without_faults
 from labrys.control.run._experiments.times import operations_of
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
@@ -273,6 +274,8 @@ def control_of(test: Spec) -> Spec | None:
 
     Listed steps without a fault have no control, because they add nothing to the finding's own.
     """
+    if test.moves is not None:
+        return without_faults(test) if test.fault_kinds else None
     if test.fault_plan:
         return replace(test, fault_plan=[])
     alone = replace(test, concurrency=1, patient_timeout=None)

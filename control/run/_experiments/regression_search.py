@@ -84,7 +84,10 @@ def searched_around(
         say(f"regression test {spec.name}: {line}")
 
     if not backend_of(spec.env).is_simulated:
-        tell(f"only the exact steps were played in {spec.env}; --env sim also searches around them")
+        tell(
+            f"only the exact steps were played in {spec.env}, where their timing varies, so this "
+            "does not show that the bug is fixed; --env sim also searches around them"
+        )
         return exact
     if not is_otherwise_valid(results):
         why = text.reasons(Verdict.UNKNOWN, unknown_checks(results), ())

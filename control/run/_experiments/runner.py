@@ -50,6 +50,8 @@ class Tried(NamedTuple):
     has_passed: bool = False
     """Whether the run came to its end, and was checked for the failure without showing it."""
     has_error: bool = False
+    error: str = ""
+    """The first line of its first error, if it has left results."""
     strikes: tuple[Strike, ...] = ()
     has_hurried: bool = False
     has_overlap: bool = False
@@ -127,9 +129,12 @@ class Runner:
         return self._attempt_all([*map(self._attempt_of, specs)])
 
     @property
-    def has_met_error(self) -> bool:
-        """Whether any run has ended with an error."""
-        return any(each.has_error for each in self._tried.values())
+    def error(self) -> str | None:
+        """What has ended the first run that had an error, if any."""
+        errors = (
+            each.error or "its process died" for each in self._tried.values() if each.has_error
+        )
+        return next(errors, None)
 
     @property
     def failed(self) -> RunDirectory:
@@ -257,6 +262,7 @@ def _matched(failure: Failure, spec: Spec, outcome: Outcome) -> Tried:
         related[0][0].name if related and sighting is None else "",
         has_passed=not has_failed and _could_have_shown(failure, outcome),
         has_error=bool(results["errors"]),
+        error="".join(results["errors"][:1]).partition("\n")[0],
         strikes=strikes_of(outcome.run, key, with_calls=has_failed),
         has_hurried=outcome._has_hurried,
         has_overlap=has_failed and has_overlap(outcome.run.read_history()),

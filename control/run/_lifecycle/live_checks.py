@@ -46,7 +46,7 @@ class LiveChecks:
             else Onlooker(
                 scenario.workload,
                 scenario.options,
-                directory.path if deployment.stage.is_real else None,
+                directory.path if deployment.stage.is_real and not deployment.gates else None,
                 self._end_at,
                 journal.say,
             )

@@ -5,6 +5,7 @@ from functools import partial
 from typing import Final
 
 from labrys.checkers.history import MAIN
+from labrys.checkers.op import Op, OpType
 from labrys.control.clients.router import Router
 from labrys.control.judging._rules.remarks import Awaited
 from labrys.control.nemesis._timing import commands
@@ -109,24 +110,33 @@ class MainPhase:
 
     def _play_moves(self, timing: Moves, look_now: Callable[[], None]) -> Sequence[str]:
         """Play the moves with clients of their own."""
-        from labrys.control.sim._moves.load import Wiring
-        from labrys.control.sim._moves.player import Player
+        from labrys.control._moves.load import Wiring
+        from labrys.control._moves.player import Player
 
         deployment, margin_s = self._deployment, self._timeouts.client_margin_s
-        player = Player(
-            self._scenario,
-            deployment.stage.env,
-            deployment.system,
-            deployment.nemesis,
-            Wiring(self._client, margin_s, self._recording.record, self.interpreter._context),
-            started_ns=self._started_ns(),
-            dead_after_s=self._dead_after_s(),
-            is_stopped=self._stop.is_set,
-            is_supervised=deployment.supervisor.is_watched,
-        )
-        played = player.play(timing.moves, look_now)
+        gates, recording = deployment.gates, self._recording
+
+        def record_at_once(op: Op) -> Op:
+            recorded = recording.record(op)
+            if op.type is OpType.INVOKE:  # A request must not outlive labrys unrecorded.
+                recording.flush()
+            return recorded
+
+        record = record_at_once if deployment.stage.is_real else recording.record
+        with deployment.moved_nodes() as nodes:
+            played = Player(
+                self._scenario,
+                nodes,
+                deployment.system,
+                deployment.nemesis,
+                Wiring(self._client, margin_s, record, self.interpreter._context),
+                started_ns=self._started_ns(),
+                dead_after_s=self._dead_after_s(),
+                is_stopped=lambda: self._stop.is_set() or bool(gates and gates.failure),
+                is_supervised=deployment.supervisor.is_watched,
+            ).play(timing.moves, look_now)
         self.interpreter._context = played.context  # no process that has been retired may come back
-        return played.nemesis_errors
+        return [*played.nemesis_errors, *([gates.failure] if gates and gates.failure else [])]
 
     def _generator(self) -> Generator:
         """Return the ops of the clients and of the nemesis, until the time limit."""

@@ -8,8 +8,8 @@ from typing import Any, Final, NamedTuple
 
 from labrys.control.errors import MachineError
 from labrys.control.nemesis import shim
+from labrys.control.nemesis._compiled import cached
 from labrys.control.sim._native import bytecode
-from labrys.control.sim.kernel._programs.compiled import cached
 from labrys.control.sim.kernel._programs.pids import FIRST_PID
 from labrys.control.systems import packages
 from labrys.control.temporary import temporary_folder

@@ -14,7 +14,7 @@ from labrys.control.environments.namespaces import mend
 from labrys.control.environments.scripts import search_path
 from labrys.control.errors import MachineError
 from labrys.control.nemesis import shim
-from labrys.control.sim.kernel._programs.compiled import cached
+from labrys.control.nemesis._compiled import cached
 from labrys.control.temporary import MEMORY
 
 NEWEST: Final = (3, 15)

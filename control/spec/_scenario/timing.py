@@ -10,7 +10,13 @@ import msgspec
 
 from labrys.checkers.text import counted
 from labrys.control.choices import check_choice
-from labrys.control.environments._backends.table import backend_for, backend_of
+from labrys.control.disks import layer
+from labrys.control.environments._backends.table import (
+    AUTO,
+    DOCKER,
+    Backend,
+    backend_for,
+)
 from labrys.control.errors import UsageError
 from labrys.control.nemesis._targeting.target_words import role_in, words_in
 from labrys.control.nemesis._timing import commands, moves, pivots
@@ -28,6 +34,7 @@ from labrys.control.nemesis.nemesis import (
     Nemesis,
     _assert_can_cut,
     assert_supported,
+    needs_of,
     packages_for,
     parse_faults,
 )
@@ -202,7 +209,7 @@ class OneAtATime(FixedTimes):
 class Moves(FixedTimes):
     """Faults fall at steps of the protocol, and clients ask only when an answer may have changed.
 
-    It has no generator: `labrys.control.sim._moves` plays the moves.
+    It has no generator: `labrys.control._moves` plays the moves.
     """
 
     @property
@@ -214,6 +221,15 @@ class Moves(FixedTimes):
     def members(self) -> tuple[str, ...]:
         """The nodes of the role on which the moves act."""
         return by_role(self.spec.node_names)[self._role]
+
+    @property
+    def watches_disks(self) -> bool:
+        """Whether a list has to see the file operations of real nodes, which tell their steps."""
+        listed = self.spec.moves if isinstance(self.spec.moves, list) else []
+        if any(move.until_file or move.slow_files for move in listed):
+            return True
+        has_steps = any(move.until_sent or move.until_heard for move in listed)
+        return has_steps and self._has_files and layer.obstacle(self.spec.env) is None
 
     @property
     def _largest_role(self) -> str:
@@ -257,6 +273,7 @@ class Moves(FixedTimes):
             rng,
             has_minority=self._has_minority,
             has_files=self._has_files,
+            is_real=not self._backend.is_simulated,
         )
         drawn = with_commands(drawn, commands.kinds_in(spec.faults), rng)
         role = None if self._role == self._largest_role else self._role
@@ -280,7 +297,7 @@ class Moves(FixedTimes):
                 try:
                     parse_faults(given, spec.node_names, packages_for(spec.system))
                     assert_supported(condition.kind, given[condition.kind], spec.system)
-                    _assert_can_cut(given, "sim", spec.system)
+                    _assert_can_cut(given, self._backend.env, spec.system)
                 except UsageError as error:
                     problem = str(error).removeprefix("faults: ")
                     raise UsageError(f"moves: move {number}: under: {problem}") from error
@@ -292,10 +309,11 @@ class Moves(FixedTimes):
 
     def check_flags(self) -> None:
         """See `FixedTimes`."""
-        if not backend_of(self.spec.env).is_simulated:
+        if not (self._backend.is_simulated or self._backend.has_gates):
             raise UsageError(
-                "--moves: only works in the simulation, where labrys can observe each step of the "
-                "nodes; add --env sim, or use --fault-rounds with --pivots"
+                f"--moves: not available on {self._backend.description}, because labrys cannot "
+                "hold the messages of the nodes there; use --env sim, or --fault-rounds with "
+                "--pivots"
             )
         if flag := _changed_flag(self.spec, NOT_WITH_MOVES):
             raise UsageError(
@@ -324,17 +342,27 @@ class Moves(FixedTimes):
         if any(move.until_file or move.slow_files for move in listed) and not self._has_files:
             raise UsageError(
                 "moves: `until_file` and `slow_files` are not available for "
-                f"{short_name(spec.system)}, because they need a simulated program with a "
-                "data_dir; remove these fields"
+                f"{short_name(spec.system)}, because they need a program with a data_dir; "
+                "remove these fields"
             )
 
     @property
+    def _backend(self) -> Backend:
+        """With `auto`, the nodes will be in Docker or in namespaces."""
+        spec = self.spec
+        env = DOCKER.env if spec.env == AUTO else spec.env
+        return backend_for(
+            env, spec.system, find_system(spec.system), has_compose=bool(spec.compose)
+        )
+
+    @property
     def _has_files(self) -> bool:
-        system = find_system(self.spec.system)
-        has_compose = bool(self.spec.compose)
-        backend = backend_for(self.spec.env, self.spec.system, system, has_compose=has_compose)
+        """Real nodes show their file operations only on a faulty disk."""
+        backend, system = self._backend, find_system(self.spec.system)
         has_data = backend.simulates_containers or issubclass(system, KeepsData)
-        return backend.runs_programs and has_data
+        has_disk = layer.NEED in needs_of(self.spec.fault_kinds)
+        has_disk |= backend.is_simulated or isinstance(self.spec.moves, list)
+        return backend.runs_programs and has_data and has_disk
 
     @property
     def _has_minority(self) -> bool:

@@ -59,15 +59,14 @@ def test_the_moves_of_a_cluster_get_the_costly_routine_events_only_later():
     assert held_kinds(later) == {"restart", "age", "fragment"}
 
 
-@pytest.mark.parametrize("env", ["sim", "netns"])
-def test_the_faults_on_which_a_protocol_relies_meet_first(env):
-    drawn = strategies(30, system="raftkv", no_invariants=True, env=env)
+def test_the_faults_on_which_a_protocol_relies_meet_first():
+    drawn = strategies(30, system="raftkv", no_invariants=True)
     disks, leases, members = [spec for name, spec in drawn if name == "pairs"][:3]
     assert held_kinds(disks) == {"disk", "delay"}
     assert held_kinds(leases) == {"leadership", "clock", "delay"}
     assert leases.workload_options["consistency"] == "lease"
     assert ("membership" in members.fault_kinds, members.nodes) == (True, 5)
-    assert all(spec.moves if env == "sim" else spec.pivots for spec in (disks, leases, members))
+    assert all(spec.moves for spec in (disks, leases, members))
 
 
 @pytest.mark.parametrize("count", [1, 2, 3, 5, 14])
@@ -89,7 +88,8 @@ def test_pairs_use_only_the_faults_that_the_user_has_named():
 @pytest.mark.parametrize(
     "given",
     [
-        {"env": "netns"},
+        {"env": "ssh", "hosts": ["a", "b", "c"], "nodes": 3},
+        {"env": "netns", "rate": 30},
         {"rate": 30},
         {"time_limit": 5},
         {"fault_rounds": 5},

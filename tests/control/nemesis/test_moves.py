@@ -105,7 +105,7 @@ def test_a_number_of_moves_fits_into_a_command_and_other_specs_do_not_mention_th
 @pytest.mark.parametrize(
     ("fields", "words"),
     [
-        ({"moves": 5, "env": "netns"}, "only works in the simulation"),
+        ({"moves": 5, "env": "ssh", "hosts": ["a", "b", "c"]}, "not available on other hosts"),
         ({"moves": 0}, "must be from 1 to"),
         ({"moves": []}, "must be from 1 to"),
         ({"moves": 10**9}, "must be from 1 to"),

@@ -11,11 +11,11 @@ import statistics
 from collections.abc import Callable, Sequence
 from typing import Final
 
+from labrys.control._moves.load import Load
+from labrys.control._moves.nodes import SECOND_NS, World
+from labrys.control._moves.watcher import EXCHANGE_LATENCIES, Watcher
 from labrys.control.nemesis._timing import commands
 from labrys.control.nemesis._timing.moves import Move
-from labrys.control.sim._moves.load import Load
-from labrys.control.sim._moves.watcher import EXCHANGE_LATENCIES, Watcher
-from labrys.control.sim.simulator import SECOND_NS, Signal, World
 
 _QUIET_LATENCIES: Final = 1.5
 """The silence, in latencies, after which the nodes have finished a step and are worth asking."""
@@ -32,23 +32,6 @@ _REFUSALS_SPARE: Final = 4
 """A move also ends when refusals outnumber its writes by this much, as on an empty account."""
 
 
-class News:
-    """Lets the main phase wait until something has happened."""
-
-    def __init__(self, world: World) -> None:
-        self._world = world
-        self._signal = Signal()
-
-    def wake(self) -> None:
-        """End the wait."""
-        self._world.set(self._signal)
-
-    def wait(self, until_ns: float = math.inf) -> None:
-        """Let the simulation run until `wake`, or until this time."""
-        self._signal = Signal()
-        self._world.wait(self._signal, until_ns - self._world.now_ns)
-
-
 class Asking:
     """The questions of one run."""
 
@@ -57,7 +40,6 @@ class Asking:
         world: World,
         load: Load,
         watcher: Watcher,
-        news: News,
         *,
         start_ns: int,
         long_wait_ns: int,
@@ -68,22 +50,27 @@ class Asking:
         """`start_ns` is how long the cluster took to start. It may fail over much more slowly, so
         `long_wait_ns` is the least time for that."""
         self._long_wait_ns = long_wait_ns
-        self._world, self._load, self._watcher, self._news = world, load, watcher, news
+        self._world, self._load, self._watcher = world, load, watcher
         self._followers_refuse, self._is_over = followers_refuse, is_over
         self._between_writes = between_writes
-        self._start_ns = max(start_ns, _START_MIN_NS)
-        self._outages_ns = [self._start_ns]
+        self.start_ns = max(start_ns, _START_MIN_NS)
+        self._outages_ns = [self.start_ns]
         """The times without service, of the moves that had to wait for a step or a poll."""
 
     @property
     def outage_ns(self) -> int:
         """How long the cluster is usually without service after a move has begun."""
-        return max(self._start_ns, statistics.median_low(self._outages_ns))
+        return max(self.start_ns, statistics.median_low(self._outages_ns))
 
     @property
     def long_wait_ns(self) -> int:
         """How long a write is awaited from nodes that have to serve."""
         return max(self._long_wait_ns, PATIENCE * max(self._outages_ns))
+
+    @property
+    def stall_ns(self) -> int:
+        """How long it is awaited from a bare majority, once such a majority has served."""
+        return self.long_wait_ns
 
     def warm_up(self, nodes: Sequence[str]) -> bool:
         """Measure the latency, and show how healthy nodes refuse; see `AfterHeal`."""
@@ -94,7 +81,7 @@ class Asking:
             for node in nodes:
                 if node != load.writer:
                     load.send(node, is_write=is_write)
-            self._wait_for(lambda: load.is_idle, self._start_ns)
+            self._wait_for(lambda: load.is_idle, self.start_ns)
         return is_well
 
     def burst(self, move: Move, leader: str) -> None:
@@ -119,13 +106,13 @@ class Asking:
         while not has_ended() and self._watcher.stop is None and not self._is_over():
             if until_step and self._watcher.stepped_ns > began_ns:
                 return
-            self._news.wait(self._world.now_ns + self._exchange_ns)
+            self._world.wait(self._world.now_ns + self._exchange_ns)
 
     def await_commands(self, are_running: Callable[[], bool], patience_ns: int) -> None:
         """Ask nothing until the commands of a move have returned, or the move ends early."""
         until_ns = self._world.now_ns + patience_ns
         while are_running() and self._watcher.stop is None and self._world.now_ns < until_ns:
-            self._news.wait(min(until_ns, self._world.now_ns + commands.POLL_NS))
+            self._world.wait(min(until_ns, self._world.now_ns + commands.POLL_NS))
 
     def write_away(self, nodes: Sequence[str]) -> None:
         """Offer writes to nodes that are kept away, until they could have elected a leader."""
@@ -177,10 +164,10 @@ class Asking:
                 due_ns = self._write_to(str(load.server), move)
             else:
                 due_ns = self._look_for_server(move, nodes, is_write=is_write)
-            self._news.wait(min(due_ns, served_ns + patience_ns))
+            self._world.wait(min(due_ns, served_ns + patience_ns))
         return True
 
-    def read_last(self, nodes: Sequence[str], away: Sequence[str]) -> None:
+    def read_last(self, move: Move, nodes: Sequence[str], away: Sequence[str]) -> None:
         """Read at the node that has served, at another one, and at those that are kept away.
 
         A paused node may answer when it wakes up, before it has learned that it no longer leads.
@@ -193,7 +180,7 @@ class Asking:
             asked += [node for node in nodes if node != load.server][:1]
         for node in (*asked, *away):
             load.send(node, is_write=False, is_hasty=True)
-        self._wait_for(lambda: not any(load.open[node] for node in asked), self._start_ns)
+        self._wait_for(lambda: not any(load.open[node] for node in asked), self.start_ns)
 
     def _write_to(self, server: str, move: Move) -> float:
         """Keep the writes of a move in flight; return when to look again at the latest."""
@@ -249,4 +236,4 @@ class Asking:
     def _wait_for(self, has_come: Callable[[], bool], patience_ns: int) -> None:
         until_ns = self._world.now_ns + patience_ns
         while not has_come() and self._watcher.stop is None and self._world.now_ns < until_ns:
-            self._news.wait(until_ns)
+            self._world.wait(until_ns)

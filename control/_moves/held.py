@@ -3,11 +3,11 @@
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from labrys.control._moves.injector import Injector
 from labrys.control.nemesis._timing import conditions, events
 from labrys.control.nemesis._timing.background import BACKGROUND
 from labrys.control.nemesis._timing.conditions import LEADERSHIP, MEMBERSHIP, RESTART, Condition
 from labrys.control.nemesis._timing.moves import Move
-from labrys.control.sim._moves.injector import Injector
 
 
 class Held:

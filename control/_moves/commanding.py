@@ -1,11 +1,11 @@
 """Sends the commands of moves; see `nemesis._timing.commands`."""
 
 from labrys.checkers.op import Op
+from labrys.control._moves.injector import Injector
+from labrys.control._moves.load import Load
+from labrys.control._moves.nodes import World
 from labrys.control.nemesis._timing.commands import Commands
 from labrys.control.nemesis._timing.moves import Move
-from labrys.control.sim._moves.injector import Injector
-from labrys.control.sim._moves.load import Load
-from labrys.control.sim.simulator import World
 
 
 class Commanding:

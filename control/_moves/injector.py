@@ -4,11 +4,11 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labrys.checkers.op import NEMESIS, Op, OpType
+from labrys.control._moves.nodes import World
 from labrys.control.clients.interpreter import _completed
 from labrys.control.clients.worker import ByNemesis
 from labrys.control.nemesis._timing.background import Background
 from labrys.control.nemesis.nemesis import Nemesis
-from labrys.control.sim.simulator import World
 
 
 class Injector:
@@ -61,7 +61,8 @@ class Injector:
         self, kind: str, f: str, plan: dict[str, Any] | None, at: Mapping[str, Any]
     ) -> Mapping[str, Any]:
         op = self._record(Op(OpType.INFO, NEMESIS, f, time=self._world.now_ns, value=plan))
-        done, error = ByNemesis(lambda op: self._nemesis._invoke(op, at))(op)
+        with self._world.outside():
+            done, error = ByNemesis(lambda op: self._nemesis._invoke(op, at))(op)
         self.errors += filter(None, [error])
         facts: Mapping[str, Any] = done.value or {}
         if facts.get("bit") and not facts.get("no_leader"):

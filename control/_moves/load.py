@@ -5,23 +5,23 @@ wanted and the generator offers a read, it is told that the read has failed, and
 """
 
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from functools import partial
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.errors import _is_answer
 from labrys.checkers.run.stats import OK_MIN
+from labrys.control._moves.latency import Latency
+from labrys.control._moves.nodes import SECOND_NS, Nodes
 from labrys.control.clients.interpreter import _completed, _past_deadline
 from labrys.control.clients.worker import ByClient
-from labrys.control.sim._moves.latency import Latency
-from labrys.control.sim.base_machine import BaseMachine
-from labrys.control.sim.simulator import SECOND_NS, World
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec._scenario.timing import workload_operations
 from labrys.workloads import generator
+from labrys.workloads.append import APPEND
 from labrys.workloads.client import Client, UnavailableError
 from labrys.workloads.generator import MARKS, Pending
 from labrys.workloads.generator.context import CLIENTS_MASK, Context, mask_of
@@ -65,22 +65,17 @@ class _Flight(NamedTuple):
 class Load:
     """Sends single operations, and counts the outcomes of those that began in the current move."""
 
-    def __init__(
-        self,
-        scenario: Scenario,
-        world: World,
-        machines: Mapping[str, BaseMachine[Any]],
-        wiring: Wiring,
-        wake: Callable[[], None],
-    ) -> None:
-        """`wake` is called whenever an operation has ended."""
-        self._spec, self._world, self._machines = scenario.spec, world, machines
-        self._wiring, self._wake = wiring, wake
+    def __init__(self, scenario: Scenario, nodes: Nodes, wiring: Wiring) -> None:
+        """It wakes the player whenever an operation has ended."""
+        self._spec, self._world, self._lives = scenario.spec, nodes.world, nodes.lives
+        self._wiring = wiring
         self._nodes = scenario.client_nodes
         self._is_read = scenario.workload.has_no_effect
         self._generator = workload_operations(scenario)
         self._connections: dict[int, tuple[_Connection, int]] = {}
         """By worker: its connection, and the life of the node's process that it was made for."""
+        self.has_results = scenario.spec.workload != APPEND.name
+        """Whether writes have results, which a race or a retry can get wrong."""
         self._moved: dict[int, str] = {}
         self._patient = scenario.patient_workers
         workers = {*range(self._spec.concurrency)} - self._patient
@@ -88,9 +83,9 @@ class Load:
         """The workers with a short timeout. If there are few, each changes it as needed."""
         self._flights: dict[int, _Flight] = {}
         self._outwaiting: set[int] = set()
-        """The patient workers that have waited for longer than `op_timeout`. The moves go on as if
-        their operations had timed out."""
-        self.latency = Latency()
+        """The workers whose operations the moves no longer wait for, such as patient ones that
+        have waited for longer than `op_timeout`."""
+        self.latency = Latency(self._world.latency_min_ns)
         self._move = 0
         self.context = wiring.context
         self.is_exhausted = False
@@ -111,6 +106,8 @@ class Load:
         """By node: the operations in flight."""
         self.server: str | None = None
         """The node that answered last, unless it has failed since."""
+        self._answered = -1
+        """The index of the last operation that it has answered."""
         self.reads = self.writes = self.refused_writes = 0
         """How many were answered. A write can be refused because of the data, as a cas can."""
 
@@ -144,6 +141,14 @@ class Load:
         flights = self._flights.items()
         return any(its.op.node == node for each, its in flights if each not in self._outwaiting)
 
+    def forget_overtaken(self, node: str) -> None:
+        """Stop waiting for the operations at a node that a later one has overtaken."""
+        for worker, flight in self._flights.items():
+            is_open = flight.move == self._move and worker not in self._outwaiting
+            if is_open and flight.op.node == node and flight.op.index < self._answered:
+                self._outwaiting.add(worker)
+                self.open[node] -= 1
+
     def send(self, node: str, *, is_write: bool, is_hasty: bool = False) -> bool:
         """Begin an operation at a node; return False if no worker or no operation is available."""
         count = self._spec.concurrency
@@ -168,7 +173,8 @@ class Load:
         """Close all clients, and let the workers return to their usual nodes."""
         for worker in [*self._moved]:
             self._move_to(worker, self._nodes[worker % len(self._nodes)])
-        self._world.all_of([connection.close for connection, _ in self._connections.values()])
+        connections = self._connections.items()
+        self._world.all_of([(partial(self._close, its), each) for each, (its, _) in connections])
 
     def _node_of(self, worker: int) -> str:
         return self._moved.get(worker) or self._nodes[worker % len(self._nodes)]
@@ -182,7 +188,11 @@ class Load:
 
     def _disconnect(self, worker: int) -> None:
         if worker in self._connections:
-            self._world.spawn(self._connections.pop(worker)[0].close)
+            self._world.spawn(partial(self._close, self._connections.pop(worker)[0]), worker)
+
+    def _close(self, connection: _Connection) -> None:
+        with self._world.outside():
+            connection.close()
 
     def _offered(self, workers: int, *, is_write: bool | None) -> Op | None:
         """Return the workload's next operation for one of these workers, of this sort if it can."""
@@ -224,18 +234,19 @@ class Load:
         if worker in self._patient:
             due_ns = op.time + round(self._spec.op_timeout * SECOND_NS)
             self._world.call_at(due_ns, self._go_on_without, worker, flight)
-        self._world.spawn(partial(self._carry_out, worker, node, flight))
+        self._world.spawn(partial(self._carry_out, worker, node, flight), worker)
 
     def _carry_out(self, worker: int, node: str, flight: _Flight) -> None:
         connection, life = self._connections.get(worker) or (self._connection(worker, node), 0)
-        self._connections[worker] = connection, self._machines[node]._lives
-        if life != self._machines[node]._lives:  # the operation would only find that out
-            connection.close()
-        completion, _ = connection(flight.op)
+        self._connections[worker] = connection, self._lives(node)
+        if life != self._lives(node):  # the operation would only find that out
+            self._close(connection)
+        with self._world.outside():
+            completion, _ = connection(flight.op)
         if self._flights.get(worker) is flight:
             self._end(worker, completion)
         else:
-            connection.close()
+            self._close(connection)
 
     def _connection(self, worker: int, node: str) -> _Connection:
         def make() -> Client:
@@ -250,16 +261,18 @@ class Load:
         return (worker in self._patient and self._spec.patient_timeout) or self._spec.op_timeout
 
     def _go_on_without(self, worker: int, flight: _Flight) -> None:
-        if self._flights.get(worker) is flight:
+        if self._flights.get(worker) is flight and worker not in self._outwaiting:
             self._outwaiting.add(worker)
             if flight.move == self._move:
                 self._count(flight, replace(flight.op, type=OpType.INFO))
-            self._wake()
+            self._world.wake()
 
     def _expire(self, worker: int, flight: _Flight) -> None:
         if self._flights.get(worker) is flight:
             connection, _ = self._connections.pop(worker)
             self._end(worker, _past_deadline(flight.op, self._world.now_ns, connection))
+            if self._world.is_real:  # A transaction would keep its locks until it ends.
+                self._world.spawn(partial(self._close, connection), worker)
 
     def _end(self, worker: int, outcome: Op) -> None:
         flight = self._flights.pop(worker)
@@ -271,7 +284,7 @@ class Load:
         if flight.move == self._move and worker not in self._outwaiting:
             self._count(flight, completion)
         self._outwaiting.discard(worker)
-        self._wake()
+        self._world.wake()
 
     def _count(self, flight: _Flight, completion: Op) -> None:
         node = str(flight.op.node)
@@ -279,7 +292,7 @@ class Load:
         if not _is_answer(completion):
             self.server = None if self.server == node else self.server
             return
-        self.server = node
+        self.server, self._answered = node, flight.op.index
         if not flight.is_write:
             self.reads += 1
         elif completion.type is not OpType.OK:

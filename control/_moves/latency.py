@@ -4,8 +4,6 @@ import statistics
 from collections import deque
 from typing import Final
 
-from labrys.control.sim.simulator import MS_NS
-
 _KEPT: Final = 9
 _JUMP_MAX: Final = 10
 """A median that grows by more than this factor at once consists of waits for elections. Some stores
@@ -15,8 +13,8 @@ keep a write until they have a leader, and many moves have only that one write."
 class Latency:
     """The median of the recent writes."""
 
-    def __init__(self) -> None:
-        self.ns = MS_NS
+    def __init__(self, least_ns: int) -> None:
+        self.ns = self._least_ns = least_ns
         self._recent_ns: deque[int] = deque(maxlen=_KEPT)
         self._fastest_ns: int | None = None
 
@@ -32,7 +30,7 @@ class Latency:
 
     def add(self, taken_ns: int) -> None:
         """Take the duration of a write into account."""
-        taken_ns = max(taken_ns, MS_NS)
+        taken_ns = max(taken_ns, self._least_ns)
         self._fastest_ns = min(taken_ns, self._fastest_ns or taken_ns)
         self._recent_ns.append(taken_ns)
         median_ns = statistics.median_low(self._recent_ns)

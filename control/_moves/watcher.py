@@ -11,22 +11,17 @@ transfer of a snapshot. The same work on any other node is a compaction.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Final, NamedTuple, cast
+from collections.abc import Callable, Sequence
+from typing import Final, NamedTuple
 
 from labrys.checkers.text import counted
+from labrys.control._moves.crash_places import CrashPlaces
+from labrys.control._moves.latency import Latency
+from labrys.control._moves.nodes import Nodes, Process
 from labrys.control.disks.places import without_numbers
 from labrys.control.nemesis._timing import events
 from labrys.control.nemesis._timing.moves import OTHER, PIVOT, STEP, UNFLUSHED, Move
 from labrys.control.nemesis._timing.passed import Passed
-from labrys.control.sim._moves.crash_places import CrashPlaces
-from labrys.control.sim._moves.latency import Latency
-from labrys.control.sim.base_machine import BaseMachine, Hold
-from labrys.control.sim.kernel._programs.observer import Observer
-from labrys.control.sim.kernel._programs.process import GuestProcess
-from labrys.control.sim.kernel.tcp import CLIENTS
-from labrys.control.sim.own.machine import OwnMachine
-from labrys.control.sim.simulator import World
 
 EXCHANGE_LATENCIES: Final = 6
 """The silence, in latencies, after which the next step begins a new exchange."""
@@ -42,24 +37,18 @@ class Stop(NamedTuple):
     activity: str = events.REQUEST
 
 
-class Watcher(Observer):
+class Watcher:
     """Sees the nodes of the majority."""
 
     def __init__(
-        self,
-        world: World,
-        machines: Mapping[str, BaseMachine[Any]],
-        wake: Callable[[], None],
-        is_behind: Callable[[str], bool],
+        self, nodes: Nodes, members: Sequence[str], is_behind: Callable[[str], bool]
     ) -> None:
-        """`wake` is called at each step, and when the move has ended. `is_behind` says whether a
+        """It wakes the player at each step, and when the move has ended. `is_behind` says whether a
         node may lack acknowledged writes."""
-        self._world, self._machines, self._wake = world, machines, wake
+        self._nodes, self._world, self._members = nodes, nodes.world, members
         self._is_behind = is_behind
-        self._senders = {node: machine.process for node, machine in machines.items()}
+        self._senders = {node: nodes.process(node) for node in members}
         """By node: the last process that has sent something."""
-        self._told: dict[str, tuple[GuestProcess, bool]] = {}
-        """By node: its process, and whether that reports its file operations."""
         self._places = CrashPlaces()
         self.passed: defaultdict[str, Passed] = defaultdict(Passed)
         """By activity."""
@@ -73,7 +62,8 @@ class Watcher(Observer):
         """The likeliest leader, with its process."""
         self._broadcast_ns = 0
         """When a node last sent to several peers at once."""
-        self._reset(Move(), (), Latency())
+        self._reset(Move(), (), Latency(self._world.latency_min_ns))
+        nodes.connect(self, members)
 
     @property
     def leader(self) -> str | None:
@@ -85,42 +75,33 @@ class Watcher(Observer):
         if self._leading is None:
             return None
         node, process = self._leading
-        return node if node in self._majority and self._machines[node].process is process else None
+        return node if node in self._majority and self._nodes.process(node) is process else None
+
+    @property
+    def ends_at_message(self) -> bool:
+        """Whether the move may end when a node sends something."""
+        return bool(self._move.until_sent or self._move.until_heard)
+
+    @property
+    def ends_at_file(self) -> bool:
+        """Whether it may end with a crash before a file operation."""
+        return self._move.until_file is not None
 
     def begin(self, move: Move, majority: Sequence[str], latency: Latency) -> None:
         """Let all nodes continue, and look for the end of a move. The pivot is the first node."""
         self._reset(move, majority, latency)
         self._places.begin(move)
-        self.adopt()
-
-    def adopt(self) -> None:
-        """Observe all processes, also those that have started meanwhile, and let them continue."""
-        for node, machine in self._machines.items():
-            process = machine.process
-            if isinstance(process, GuestProcess):
-                self._observe(node, process)
-            if process is not None:
-                process.release(Hold.EVENT)
+        self._nodes.follow()
 
     def end(self) -> None:
         """Let all nodes continue unobserved."""
-        self.begin(Move(), (), Latency())
-        for machine in self._machines.values():
-            if isinstance(machine.process, GuestProcess):
-                machine.process.observe(None)
-
-    def hold(self) -> None:
-        """Stop all nodes until the next `begin`."""
-        for machine in self._machines.values():
-            if machine.process is not None:
-                machine.process.hold(Hold.EVENT)
+        self.begin(Move(), (), Latency(self._world.latency_min_ns))
+        self._nodes.disconnect()
 
     def release(self) -> None:
         """Let all nodes continue before the next `begin`."""
         self.disarm()
-        for machine in self._machines.values():
-            if machine.process is not None:
-                machine.process.release(Hold.EVENT)
+        self._nodes.release()
 
     def disarm(self) -> None:
         """Let the current move no longer end early."""
@@ -139,36 +120,29 @@ class Watcher(Observer):
         self.is_ending = False
         """Whether a stop is about to come, which the move has to wait for."""
 
-    def _observe(self, node: str, process: GuestProcess) -> None:
-        """Each change of what a process reports costs it a turn, so make only those needed."""
-        if process._stalled_flushes is not None:
-            process.observe(None)
-            self._told.pop(node)
-        if self._told.get(node) != (process, self.wants_files):
-            self._told[node] = process, self.wants_files
-            process.observe(self)
-
     # ---- what the nodes do ----
 
     def has_written(self, node: str, name: str = "") -> None:
-        """See `Observer`."""
+        """A node has written to a file of its data."""
         self._places.has_written(name)
         self._changed.add(node)
 
-    def has_sent(self, process: GuestProcess, target: str, unflushed: list[str]) -> None:
-        """See `Observer`."""
+    def has_sent(self, process: Process, target: str | None, unflushed: list[str]) -> None:
+        """A process has sent to a node, or with None to a client, while these files had unflushed
+        writes."""
         node = process.name
         activity = self._activity(process, is_rare=False)
         self._senders[node] = process
         if unflushed and self._move.until_file == UNFLUSHED and self._counts(node, activity):
             process.stall_flushes()  # meanwhile the others act on what it has sent
-            place = f"to {'a client' if target == CLIENTS else 'a peer'}, with {unflushed[0]}"
+            place = f"to {'a peer' if target else 'a client'}, with {unflushed[0]}"
             self._end_after(1, Stop(events.UNFLUSHED, node, place, self._role(node)))
-        self.has_told(node, target)
+        if target is not None:
+            self.has_told(node, target)
 
     def has_told(self, node: str, target: str) -> None:
-        """See `_StepObserver`."""
-        if self.stop is not None or node not in self._majority or target not in self._machines:
+        """A node has sent to another one."""
+        if self.stop is not None or node not in self._majority or target not in self._members:
             return
         now_ns = self._world.now_ns
         self._note_broadcast(node, target)
@@ -183,26 +157,25 @@ class Watcher(Observer):
                 self._caller = target if is_answer else node
                 self.sent = self._heard = 0
                 if self.leader is None:
-                    self._leading = node, self._machines[node].process
+                    self._leading = node, self._nodes.process(node)
             self.sent += 1
             self._heard += node != self._caller
             self.stepped_ns, self.addressee, is_recent = now_ns, target, True
-            self._wake()
+            self._world.wake()
             if self.sent == self._move.until_sent:
                 self._end_at_step(node, f"sent step {self.sent}")
         steps = self._move.until_heard
         if steps is not None and node == self._caller and is_recent:
-            needed = len(self._machines) // 2
+            needed = len(self._members) // 2
             if self._heard >= steps * needed:
                 self._end_at_step(node, f"heard {counted(self._heard, 'step')}")
 
-    def will_operate(self, process: GuestProcess, verb: str, name: str) -> None:
-        """See `Observer`."""
+    def will_operate(self, process: Process, verb: str, name: str) -> None:
+        """A process is about to change or flush a file. This is reported if it `wants_files`."""
         node = process.name
         activity = self._activity(process, is_rare=self._places.is_rare(process, verb, name))
         role = self._role(node) if self._move.until_file and self._counts(node, activity) else None
-        machine = self._machines[node]
-        can_tear = bool(role) and verb == "flush" and cast(OwnMachine, machine)._can_tear(name)
+        can_tear = bool(role) and verb == "flush" and self._nodes.can_tear(node, name)
         if role:
             as_placed = "create" if verb == "truncate" else verb
             operation = f"{as_placed} {without_numbers(name)}".strip()
@@ -215,12 +188,12 @@ class Watcher(Observer):
         last_target, last_ns = self._last_message.get(node, (target, 0))
         self._last_message[node] = target, now_ns
         if target != last_target and now_ns - last_ns <= self._latency_ns // 2:
-            self._leading, self._broadcast_ns = (node, self._machines[node].process), now_ns
+            self._leading, self._broadcast_ns = (node, self._nodes.process(node)), now_ns
 
     def _is_recent(self, time_ns: int) -> bool:
         return self._world.now_ns - time_ns <= EXCHANGE_LATENCIES * self._latency_ns
 
-    def _activity(self, process: GuestProcess, *, is_rare: bool) -> str:
+    def _activity(self, process: Process, *, is_rare: bool) -> str:
         if self._senders[process.name] is not process:
             return events.RECOVERY
         if self._is_behind(process.name):
@@ -256,5 +229,5 @@ class Watcher(Observer):
     def _end(self, stop: Stop) -> None:
         if self.stop is None:
             self.stop = stop
-            self.hold()
-            self._wake()
+            self._nodes.hold()
+            self._world.wake()

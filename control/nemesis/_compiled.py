@@ -1,4 +1,4 @@
-"""Keeps the simulator's compiled C code in the cache, so that a machine compiles it only once."""
+"""Keeps compiled C code in the cache, so that a machine compiles it only once."""
 
 import fcntl
 import hashlib
@@ -23,7 +23,7 @@ def cached(name: str, inputs: bytes, build: Callable[[], bytes]) -> Path:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not path.exists():
             fresh = path.with_suffix(f".{os.getpid()}")
-            with status(f"compiling the simulator ({name}), which is needed only once"):
+            with status(f"compiling a part of labrys ({name}), which is needed only once"):
                 fresh.write_bytes(build())
             fresh.chmod(0o755)
             fresh.rename(path)

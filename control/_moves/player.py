@@ -1,6 +1,6 @@
 """Plays a list of moves: moves the majority and crashes nodes, while `asking` drives the clients.
 
-Nothing but the seed decides, so a run replays exactly.
+In the simulator nothing but the seed decides, so a run replays exactly.
 """
 
 import random
@@ -11,9 +11,16 @@ from typing import Any, Final, NamedTuple
 from msgspec.structs import replace
 
 from labrys.checkers.history import DEAD, PHASE
+from labrys.control._moves.asking import PATIENCE, Asking
+from labrys.control._moves.commanding import Commanding
+from labrys.control._moves.held import Held
+from labrys.control._moves.injector import Injector
+from labrys.control._moves.load import Load, Wiring
+from labrys.control._moves.nodes import SECOND_NS, Nodes
+from labrys.control._moves.real_asking import RealAsking
+from labrys.control._moves.watcher import Stop, Watcher
 from labrys.control.disks import volume
 from labrys.control.disks.places import CAN_TEAR
-from labrys.control.environments.base import Environment
 from labrys.control.nemesis._timing import conditions, events, moves
 from labrys.control.nemesis._timing.conditions import LEADERSHIP, MEMBERSHIP
 from labrys.control.nemesis._timing.drawn_moves import move_with
@@ -23,15 +30,6 @@ from labrys.control.nemesis._timing.rounds import EXTRA_ROUNDS
 from labrys.control.nemesis._timing.waiting import WaitingFault
 from labrys.control.nemesis.nemesis import Nemesis
 from labrys.control.nemesis.network import grudge
-from labrys.control.sim._moves.asking import PATIENCE, Asking, News
-from labrys.control.sim._moves.commanding import Commanding
-from labrys.control.sim._moves.held import Held
-from labrys.control.sim._moves.injector import Injector
-from labrys.control.sim._moves.load import Load, Wiring
-from labrys.control.sim._moves.watcher import Stop, Watcher
-from labrys.control.sim.base_environment import simulated
-from labrys.control.sim.own.machine import OwnMachine
-from labrys.control.sim.simulator import SECOND_NS
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec._scenario.timing import Moves
 from labrys.control.systems.process_system import ProcessSystem
@@ -39,7 +37,7 @@ from labrys.workloads.generator import mark
 from labrys.workloads.generator.context import Context
 
 _JUDGED_EVERY: Final = 3
-"""The number of moves between two searches of the history for a violation."""
+"""The number of simulated moves between two searches of the history for a violation."""
 
 
 class Played(NamedTuple):
@@ -55,7 +53,7 @@ class Player:
     def __init__(
         self,
         scenario: Scenario,
-        env: Environment,
+        nodes: Nodes,
         system: ProcessSystem,
         nemesis: Nemesis,
         wiring: Wiring,
@@ -71,23 +69,19 @@ class Player:
         assert isinstance(scenario.timing, Moves)
         self._scenario, self._record = scenario, wiring.record
         self._is_stopped, self._is_supervised = is_stopped, is_supervised
-        self._env, self._system = simulated(env), system
-        self._world = world = self._env.world
+        self._nodes, self._system = nodes, system
+        self._world = world = nodes.world
         self._members = scenario.timing.members
-        self._machines = {node: self._env.machines[node] for node in self._members}
         self._faults = Injector(world, nemesis, wiring.record)
         self._held = Held(self._faults, self._members)
-        self._news = News(world)
-        self._load = Load(scenario, world, self._env.machines, wiring, self._news.wake)
-        self._watcher = Watcher(world, self._machines, self._news.wake, self._is_behind)
-        self._env.network._observer = self._watcher
+        self._load = Load(scenario, nodes, wiring)
+        self._watcher = Watcher(nodes, self._members, self._is_behind)
         commands = nemesis._commands(scenario.spec.fault_kinds)
         self._commanding = Commanding(world, self._faults, self._load, commands)
-        self._asking = Asking(
+        self._asking = (RealAsking if world.is_real else Asking)(
             world,
             self._load,
             self._watcher,
-            self._news,
             start_ns=world.now_ns - started_ns,
             long_wait_ns=round(dead_after_s * SECOND_NS),
             followers_refuse=scenario.system.followers_refuse,
@@ -122,15 +116,17 @@ class Player:
         while is_well and not self._is_over() and (move := next(left, None)) is not None:
             faults.move += 1
             self._begin(move)
+            if self._world.is_real:  # The nodes are only waiting for their timers now.
+                judge()
             is_well = self._finish(move)
-            if faults.move % _JUDGED_EVERY == 0:
+            if not self._world.is_real and faults.move % _JUDGED_EVERY == 0:
                 judge()
         if not is_well:
             self._record(replace(mark(PHASE, DEAD), time=self._world.now_ns))
         self._undo_all()
         self._watcher.end()
         while not self._load.has_ended:
-            self._news.wait()
+            self._world.wait()
         self._load.close()
         return Played(self._load.context, faults.errors)
 
@@ -157,7 +153,9 @@ class Player:
         pivot = crashed or self._pivot(move, leader)
         self._recovered = crashed or self._recovered
         self._record(replace(moves.mark_of(faults.move, move), time=self._world.now_ns))
-        self._watcher.hold()
+        if move.restart not in (None, KILL) and not crashed:
+            self._nodes.expect_power_failure(pivot)
+        self._nodes.hold()
         held, kept = self._held.kinds, self._held.kept_by(move)
         # These can be undone only while the nodes run.
         later = {*faults.late, *(kind for kind in held if faults.background(kind))} - kept
@@ -210,37 +208,45 @@ class Player:
         self._majority = [pivot, *(node for node in others if node != pivot and node in voters)]
         del self._majority[size:]
         minority = self._minority
+        if move.restart and PAUSE in faults.in_force and not move.during:
+            # Otherwise the nodes that wake up would be several elections ahead.
+            self._nodes.await_start(pivot, self._asking.start_ns)
         faults.undo(*(kind for kind in (KILL, PAUSE) if faults.in_force.get(kind) != minority))
         if PARTITION not in move.away:
             faults.undo(PARTITION)
         elif faults.in_force.get(PARTITION) != (plan := self._partition(move.cut)):
             faults.apply(PARTITION, plan, plan)
-        self._env.network._hurry()
+        self._nodes.hurry()
 
     def _finish(self, move: Move) -> bool:
         """Wait for the writes or an early end; return False if the cluster is stuck."""
         load, asking = self._load, self._asking
         is_without_leader = self._last_leader in self._minority
+        for node in self._askable:
+            self._nodes.await_start(node, asking.start_ns)
         self._await_changes()
         asking.hold_back(move)
         nodes = [*self._scenario.client_nodes] if move.cut == moves.BRIDGE else self._askable
         nodes = [node for node in nodes if node != self._deposed] or nodes
         ask = partial(asking.until_written, move, nodes)
-        first = [node for node in nodes if node == load.writer and self._is_up(node)]
+        first = [node for node in nodes if node == load.writer and self._nodes.is_up(node)]
         if move.also is not None and not ask(first=first, patience_ns=asking.outage_ns):
             self._faults.undo(move.also)  # the nodes need not serve in spite of it
-            self._watcher.adopt()
+            self._nodes.follow()
         patience_ns = PATIENCE * asking.outage_ns
         if self._held.kinds - {MEMBERSHIP} and not ask(first=first, patience_ns=patience_ns):
             self._held.lift()
-            self._watcher.adopt()
+            self._nodes.follow()
             nodes, ask = self._askable, partial(asking.until_written, move, self._askable)
         is_weakened = move.also is not None or self._is_hindered
         is_spare = self._spared.issuperset(self._minority) and not self._may_lack_votes
         can_lead = self._has_failed_over or not is_without_leader
         has_to_serve = not is_weakened and is_spare and can_lead and move.cut == moves.COMPLETE
         if has_to_serve or not (self._has_been_stuck or self._is_hindered):
-            patience_ns = max(patience_ns, asking.long_wait_ns - round(move.wait_s * SECOND_NS))
+            is_promised = has_to_serve and self._system.progress_within_s
+            is_known = self._has_failed_over and not is_promised
+            wait_ns = asking.stall_ns if is_known else asking.long_wait_ns
+            patience_ns = max(patience_ns, wait_ns - round(move.wait_s * SECOND_NS))
         if not ask(first=first, patience_ns=patience_ns):
             self._has_been_stuck |= not is_weakened
             if has_to_serve:  # Liveness reports this stall; the next one need not last as long.
@@ -292,13 +298,13 @@ class Player:
             awake = [*self._askable, *(() if PAUSE in move.away else away)]
             self._asking.read_everywhere([*away, *self._askable], awake)
         elif move.read_last:
-            self._asking.read_last(nodes, away)
+            self._asking.read_last(move, nodes, away)
 
     def _reunite(self, *, had_to_serve: bool) -> bool:
         """Undo all faults, since the majority takes no write. It may need all nodes for that."""
         self._undo_all()
         self._majority = [*self._members]
-        self._env.network._hurry()
+        self._nodes.hurry()
         self._load.begin_move()
         self._watcher.begin(Move(), self._majority, self._load.latency)
         self._commanding.begin(Move())
@@ -312,13 +318,13 @@ class Player:
         """Whether a node stays unhealthy without any fault. Further moves could hide that."""
         system, within_s = self._system, self._asking.long_wait_ns / SECOND_NS
         intact = (node for node in self._members if node not in system.damaged)
-        return any(poll_health(system, node, within_s) for node in intact)
+        with self._world.outside():
+            return any(poll_health(system, node, within_s) for node in intact)
 
     # ---- faults ----
 
     def _worst_crash(self, stop: Stop, move: Move) -> str:
         """Return the crash that leaves other files at this place than at the places around it."""
-        machine = self._machines[stop.node]
         if POWER not in self._faults.packages:
             return KILL
         if CAN_TEAR in stop.place:
@@ -326,7 +332,7 @@ class Player:
         if stop.event == events.UNFLUSHED or stop.place.startswith("before flush"):
             return volume.LOSE
         kills = [KILL, KILL] if KILL in self._faults.packages else []
-        if kills and isinstance(machine, OwnMachine) and not machine.unflushed.writes:
+        if kills and self._nodes.is_flushed(stop.node):
             return KILL
         return random.Random(f"{move.draw}/crash").choice([*kills, volume.LOSE, volume.TEAR])
 
@@ -342,6 +348,7 @@ class Player:
         more = {} if how == KILL else {"unsynced": how, "seed": str(draw)}
         more |= {} if activity == events.REQUEST else {events.DURING: activity}
         self._strike(moves.kind_of(how), [node], **more)
+        self._nodes.note_crash(node)
         self._faults.undo(*ending)
         self._faults.undo(moves.kind_of(how))
 
@@ -380,7 +387,7 @@ class Player:
         """Return the plan that cuts the minority off."""
         minority = self._minority
         bridge = self._majority[0] if cut == moves.BRIDGE else None
-        rest = [node for node in self._env.nodes if node not in (*minority, bridge)]
+        rest = [node for node in self._scenario.spec.node_names if node not in (*minority, bridge)]
         drops = grudge.complete([minority, rest])
         if cut == moves.ONE_WAY:
             drops = grudge.only_at(drops, rest)
@@ -422,10 +429,6 @@ class Player:
         has_missed = bool(self._holders) and node not in self._holders
         return has_missed and not (self._load.writes and self._minority)
 
-    def _is_up(self, node: str) -> bool:
-        """Whether its process was started before this move."""
-        return self._env.machines[node]._born_ns < self._world.now_ns
-
     def _is_over(self) -> bool:
         if self._is_stopped() or self._load.is_exhausted or self._world.now_ns >= self._until_ns:
             return True
@@ -433,6 +436,6 @@ class Player:
             return False  # Such a fault may end a process.
         killed = self._minority if KILL in self._faults.in_force else ()
         return any(
-            machine.process is None and node not in killed and not self._is_supervised(node)
-            for node, machine in self._machines.items()
+            node not in killed and not self._is_supervised(node) and self._nodes.has_exited(node)
+            for node in self._members
         )

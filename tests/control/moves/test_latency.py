@@ -1,11 +1,11 @@
 """The latency that moves measure."""
 
-from labrys.control.sim._moves.latency import Latency
-from labrys.control.sim.simulator import MS_NS
+from labrys.control._moves.latency import Latency
+from labrys.control._moves.nodes import MS_NS
 
 
 def after(*writes_ms):
-    latency = Latency()
+    latency = Latency(MS_NS)
     for taken_ms in writes_ms:
         latency.add(taken_ms * MS_NS)
     return latency

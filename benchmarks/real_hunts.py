@@ -1,0 +1,156 @@
+"""How long the default hunt needs for raftkv's bugs on real nodes, in wall time from the command.
+
+    python -m benchmarks.real_hunts                                # 27 bugs in Docker, 300 s each
+    python -m benchmarks.real_hunts --before d7d00be3              # side by side with a commit
+    python -m benchmarks.real_hunts --aside                        # the other 26 bugs
+    python -m benchmarks.real_hunts --env netns --budget 90        # quicker, to compare designs
+    python -m benchmarks.real_hunts --without gates --examine      # also with pivots; with causes
+
+The bugs are those that a known script shows to clients. Every second one may guide changes to the
+hunt, and the others are kept aside. Each bug has its own first seed, so that no lucky or unlucky
+seed counts 27 times. The versions take turns, and so meet the same load.
+"""
+
+import argparse
+import json
+import statistics
+import subprocess
+import tempfile
+import time
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from signal import SIGINT
+from typing import NamedTuple
+
+import yaml
+from benchmarks._measuring.rig import Labrys, rigs
+
+from labrys.node.bugs import BUGS
+
+_WITHOUT_SCRIPT = Path(__file__).with_name("yardstick") / "raftkv" / "without-script.yaml"
+_LAP = 100
+_POLL_S = 0.2
+_ENDS_WITHIN_S = 180.0
+
+
+class Hunted(NamedTuple):
+    """One hunt."""
+
+    bug: str
+    rig: str
+    found_s: float | None
+    """When its finding had been checked."""
+    why: str
+    has_cause: bool
+    has_test: bool
+
+
+def bugs(*, aside: bool) -> list[str]:
+    """Return the bugs that may guide changes, or the others."""
+    unseen = yaml.safe_load(_WITHOUT_SCRIPT.read_text())
+    return [name for name in BUGS if name not in unseen][aside::2]
+
+
+def first_seed(bug: str, offset: int) -> int:
+    """Return the start of a lap that no other bug has."""
+    return (offset * len(BUGS) + [*BUGS].index(bug) + 1) * _LAP + 1
+
+
+def hunt(rig: Labrys, bug: str, options: argparse.Namespace) -> Hunted:
+    """Hunt for a bug until a run is invalid, or the budget is used up."""
+    with tempfile.TemporaryDirectory(prefix="real-hunts-") as temporary:
+        folder = (options.keep / rig.name / bug) if options.keep else Path(temporary)
+        folder.mkdir(parents=True, exist_ok=True)
+        words = ["--env", options.env, "--bug", bug, "--no-invariants", "--runs-dir", str(folder)]
+        words += ["--seed", str(first_seed(bug, options.offset))]
+        command = rig._command("hunt", *words, "--time-budget", f"{options.budget}s")
+        with (folder / "out").open("w") as out, (folder / "err").open("w") as err:
+            began_s, found_s = time.monotonic(), None
+            process = subprocess.Popen(command, stdout=out, stderr=err, start_new_session=True)
+            while (taken_s := time.monotonic() - began_s) < options.budget:
+                has_ended = process.poll() is not None
+                if _invalid_run(folder):
+                    found_s = taken_s
+                if found_s or has_ended:
+                    break
+                time.sleep(_POLL_S)
+            if not (found_s and options.examine):
+                process.send_signal(SIGINT)
+            try:
+                process.wait(_ENDS_WITHIN_S)
+            except subprocess.TimeoutExpired:
+                process.kill()
+        lines = map(json.loads, (folder / "out").read_text().splitlines())
+        seeds = [line for line in lines if line.get("verdict") in ("invalid", "error")]
+        last = seeds[-1] if seeds else {}
+        why = f"seed {last['seed'] % _LAP}, {last['verdict']}: {last['why']}" if last else ""
+        has_test = bool((last.get("test") or {}).get("path"))
+        return Hunted(bug, rig.name, found_s, why, bool(last.get("needs")), has_test)
+
+
+def _invalid_run(folder: Path) -> bool:
+    for file in folder.glob("*/2*/results.json"):
+        try:
+            if json.loads(file.read_text())["verdict"] == "invalid":
+                return True
+        except OSError:  # The hunt has just removed it.
+            continue
+    return False
+
+
+def summary(hunts: Sequence[Hunted], *, is_examined: bool) -> list[str]:
+    """Return a line for each version. Times are compared with the first version."""
+    names = [*dict.fromkeys(each.rig for each in hunts)]
+    found = {n: {h.bug: h.found_s for h in hunts if h.rig == n and h.found_s} for n in names}
+    lines = []
+    for name in names:
+        own, times_s = [each for each in hunts if each.rig == name], found[name]
+        line = f"{name}: {len(times_s)} of {len(own)} bugs"
+        if times_s:
+            quick = sum(each <= 120 for each in times_s.values())
+            line += f", {quick} within 120 s, median {statistics.median(times_s.values()):.0f} s"
+        if name != names[0] and (both := times_s.keys() & found[names[0]].keys()):
+            ratio = sum(times_s[b] for b in both) / sum(found[names[0]][b] for b in both)
+            line += f"; {ratio:.2f} of the time of {names[0]} for the {len(both)} that both find"
+        if is_examined:
+            tests, causes = sum(h.has_test for h in own), sum(h.has_cause for h in own)
+            line += f"; {tests} with a test, {causes} with a cause"
+        lines.append(line)
+    return lines
+
+
+def main() -> None:
+    """Hunt, and print a line for each hunt and for each version."""
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--env", default="docker")
+    parser.add_argument("--budget", type=int, default=300, help="seconds for each hunt (300)")
+    parser.add_argument("--aside", action="store_true", help="the bugs that are kept aside")
+    parser.add_argument("--only", help="bugs, separated by commas")
+    parser.add_argument("--offset", type=int, default=0, help="use other first seeds")
+    parser.add_argument("--before", help="a commit to compare with")
+    parser.add_argument("--without", action="append", default=[], help="a part to turn off")
+    parser.add_argument("--examine", action="store_true", help="wait for the cause and the test")
+    parser.add_argument("--jobs", type=int, default=1, help="hunts at a time")
+    parser.add_argument("--keep", type=Path, help="a folder for the runs and the output")
+    options = parser.parse_args()
+    wanted = options.only.split(",") if options.only else bugs(aside=options.aside)
+    if unknown := [name for name in wanted if name not in BUGS]:
+        parser.error(f"no such bug: {', '.join(unknown)}")
+
+    def printed(task: tuple[Labrys, str]) -> Hunted:
+        done = hunt(*task, options)
+        taken = "missed" if done.found_s is None else f"{done.found_s:.0f} s"
+        more = " +cause" * done.has_cause + " +test" * done.has_test
+        print(f"{done.bug:<26}{done.rig:<10}{taken:>7}{more}  {done.why[:100]}", flush=True)
+        return done
+
+    with tempfile.TemporaryDirectory(prefix="real-hunts-") as folder:
+        compared = rigs(options.before, Path(folder), options.without)
+        with ThreadPoolExecutor(options.jobs) as pool:
+            hunts = [*pool.map(printed, [(rig, bug) for bug in wanted for rig in compared])]
+    print(*summary(hunts, is_examined=options.examine), sep="\n")
+
+
+if __name__ == "__main__":
+    main()

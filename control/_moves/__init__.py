@@ -1,0 +1,1 @@
+"""Plays moves on simulated and real nodes; `nemesis._timing.moves` explains the idea."""

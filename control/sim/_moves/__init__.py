@@ -1,1 +1,0 @@
-"""Plays moves in the simulation; `labrys.control.nemesis._timing.moves` explains the idea."""

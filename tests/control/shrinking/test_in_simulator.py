@@ -1,0 +1,55 @@
+"""What a real finding gets if the simulator does not show it, and what trying may change."""
+
+import pytest
+from msgspec.structs import replace
+from tests.control.run.test_confirmation import COMPACTING, CRASH_IN_COMPACTION, STEPS, simulated
+
+from labrys.control.interruption import Interruption
+from labrys.control.judging._failures.names import failures_of
+from labrys.control.shrinking._in_simulator import examine_in_simulator
+from labrys.control.store.run_directory import SPEC, _write_spec
+
+pytestmark = pytest.mark.integration(needs="simulator")
+
+WITH_SCRIPT = """
+import runpy
+
+base = runpy.run_path({base!r})
+
+class Compact(base["Compact"]):
+    pass
+
+class Scripted(base["Compacting"]):
+    def install(self, node):
+        super().install(node)
+        self.run(node, "touch {file} || true")
+"""
+
+
+def examined(run, **changes):
+    """Examine a simulated run as if real nodes had had it."""
+    _write_spec(run.path / SPEC, replace(run.spec(), **changes))
+    said, (failure, *_) = [], failures_of(run.read_results())
+    return examine_in_simulator(run, failure.name, Interruption(), said.append), "\n".join(said)
+
+
+def test_a_failure_that_does_not_recur_gets_the_reason_and_the_command(tmp_path):
+    stale = {"nodes": 3, "time_limit": 1, "workload_options": {"consistency": "stale"}}
+    run = simulated(tmp_path, **stale)
+    result, said = examined(run, env="docker", workload_options={})
+    assert "did not show this failure" in result.no_cause
+    assert "labrys replay" in said
+    assert result.test.path is None
+    assert not (run.path / "regression.yaml").exists()
+
+
+def test_scripts_that_were_written_for_containers_change_no_file_of_this_machine(tmp_path):
+    (system := tmp_path / "scripted.py").write_text(
+        WITH_SCRIPT.format(base=COMPACTING, file=(file := tmp_path / "touched"))
+    )
+    fields = {"fault_plan": CRASH_IN_COMPACTION, "system_options": {"style": "in-place"}}
+    run = simulated(tmp_path, **STEPS | fields | {"system": f"{system}:Scripted"})
+    file.unlink()  # The user has asked for that simulation.
+    result, said = examined(run, env="docker")
+    assert result.test.path, said
+    assert not file.exists()
