@@ -10,6 +10,7 @@ import zipfile
 import zlib
 from collections.abc import Sequence
 from pathlib import Path
+from secrets import token_hex
 from typing import Final
 
 from labrys.control.errors import MachineError
@@ -56,7 +57,7 @@ def unpacked(run_dir: Path) -> Path:
             file = folder / name
             if not file.is_file() or file.read_bytes() != content:
                 file.parent.mkdir(parents=True, exist_ok=True)
-                fresh = file.with_name(f".{file.name}-{os.getpid()}")
+                fresh = file.with_name(f".{file.name}-{token_hex(4)}")
                 fresh.write_bytes(content)
                 fresh.chmod(0o555 if is_executable else 0o444)
                 fresh.replace(file)
