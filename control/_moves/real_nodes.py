@@ -22,8 +22,10 @@ from labrys.control.nemesis.package import each
 from labrys.control.systems._roles.stack import parts_of
 from labrys.control.systems.process_system import ProcessSystem
 
-_LOOKS_EVERY_NS: Final = SECOND_NS
+_LOOKS_EVERY_NS: Final = 2 * SECOND_NS
 """How often it looks whether a program has exited."""
+_STARTING_LOOKS_NS: Final = SECOND_NS // 2
+"""The same while it waits for a new one."""
 _KNOCKS_EVERY_S: Final = 0.015
 
 
@@ -96,14 +98,14 @@ class RealNodes:
         process.was_awaited, watcher = True, self._watcher
         until_ns, stop = self.world.now_ns + within_ns, watcher and watcher.stop
         with self.world.outside():
-            look_ns = self.world.now_ns + _LOOKS_EVERY_NS // 2
+            look_ns = self.world.now_ns + _STARTING_LOOKS_NS
             while self.world.now_ns < until_ns and stop is (watcher and watcher.stop):
                 with suppress(OSError), socket.create_connection(part.endpoint(node), 1):
                     return
                 if self.world.now_ns > look_ns:
                     if part.state(node) is not State.RUNNING:
                         return
-                    look_ns += _LOOKS_EVERY_NS // 2
+                    look_ns += _STARTING_LOOKS_NS
                 time.sleep(_KNOCKS_EVERY_S)
 
     def can_tear(self, node: str, name: str) -> bool:

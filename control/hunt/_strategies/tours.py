@@ -44,16 +44,17 @@ class Tour(NamedTuple):
     """What it does without gates."""
 
 
+_RETRIES: Final = Tour(12, has_results=True, has_retries=True)
 _TOURS: Final = (
     Tour(30),
     Tour(3, has_results=True),
-    Tour(10, has_results=True, has_retries=True),
+    _RETRIES,
     Tour(18, (DISK,)),
     Tour(11, (DELAY, LEADERSHIP, CLOCK), has_leases=True),
     Tour(10, (MEMBERSHIP,), nodes=5),
     Tour(9, (CORRUPT,)),
-    Tour(30, has_retries=True, pivots="elections"),
-    Tour(30, pivots="snapshots"),
+    Tour(30, pivots="elections"),
+    Tour(12, has_retries=True, pivots="snapshots"),
 )
 
 
@@ -99,6 +100,8 @@ def _tour(subject: Subject, turn: int) -> Tour:
     """Return a tour. After each round of them comes one in which other kinds of faults meet."""
     allowed = {*subject.kinds()}
     tours = [tour for tour in _TOURS if {*tour.kinds[:1]} <= allowed]
+    if "session" not in subject.scenario.system.offers:
+        tours.remove(_RETRIES)
     cycle, place = divmod(turn, len(tours) + 1)
     if place < len(tours):
         return tours[place]

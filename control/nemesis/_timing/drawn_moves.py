@@ -9,6 +9,7 @@ themes here only isolate and crash nodes, and `condition_episodes` adds the othe
 import math
 import random
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import partial
 from itertools import islice
 from typing import Any, Final
 
@@ -51,19 +52,21 @@ def drawn_moves(
     has_minority: bool,
     has_files: bool,
     is_real: bool = False,
+    has_retries: bool = False,
 ) -> list[Move]:
     """Return `count` moves that use these kinds of faults, and respect their options.
 
     `has_files` says whether the file operations of the nodes can be seen. A move on real nodes
     takes about a second, so if it `is_real`, the list has each episode once before any comes again.
+    If its clients repeat their requests, it begins with episodes that make them do so.
     """
-    dice = Dice(faults, rng, has_minority=has_minority, has_files=has_files)
+    dice = Dice(faults, rng, has_minority=has_minority, has_files=has_files, is_real=is_real)
     options = faults if isinstance(faults, Mapping) else {}
     limited = {kind for kind in options if conditions.has_choices(options[kind])}
     others = [kind for kind in faults if kind not in KINDS and has_minority]
     under = ConditionEpisodes(dice, others, limited)
     ending = [*under.ending()][: count // 2]
-    order = _without_repeats if is_real else _endless
+    order = partial(_without_repeats, has_retries=has_retries) if is_real else _endless
     drawn = [*islice(order(dice, _Themes(dice), under), count - len(ending)), *ending]
     return [*map(_before, drawn, [*drawn[1:], Move()])] if is_real else drawn
 
@@ -101,10 +104,14 @@ def _endless(dice: Dice, themes: "_Themes", under: ConditionEpisodes) -> Iterato
             yield from episode()
 
 
-def _without_repeats(dice: Dice, themes: "_Themes", under: ConditionEpisodes) -> Iterator[Move]:
+def _without_repeats(
+    dice: Dice, themes: "_Themes", under: ConditionEpisodes, *, has_retries: bool
+) -> Iterator[Move]:
     """Yield each episode in turn. Those written for a condition replace the plain ones."""
     plain, rng = [*dict.fromkeys(themes.usual())], dice.rng
     episodes = under.of_own() or under.of_failures(plain) or [*plain, themes.snapshots]
+    for episode in themes.of_retries() if has_retries else ():
+        yield from episode()
     while True:
         order = [*episodes, *under.of_routine()]
         for episode in rng.sample(order, len(order)):
@@ -140,6 +147,11 @@ class _Themes:
         if dice.aims_at_files and dice.away:
             themes += [self._interrupted_return]
         return themes + [self._weakened_pivot] * len(dice.brief_kinds)
+
+    def of_retries(self) -> list[Episode]:
+        """Return a few episodes in which clients have to repeat a write that has taken effect."""
+        late: list[Episode] = [self._late_request] * (PAUSE in self._dice.away)
+        return [*[self._interrupted_write] * 3, *late]
 
     def _forgotten_promises(self) -> Iterator[Move]:
         """Elections are broken off, and nodes that have taken part in them restart.

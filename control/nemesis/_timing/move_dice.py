@@ -22,6 +22,8 @@ BACKLOG: Final = 20
 BULK: Final = (70, 70, 140)
 """The writes of a move that is after a snapshot."""
 ON_TOP: Final = (None, None, None, PAUSE, KILL)
+_ON_TOP_OF_REAL: Final = (None, None, None, PAUSE)
+"""Starting a real program again costs more than the rest of a move."""
 _READ_FIRST: Final = 0.4
 _AT_STEP: Final = ("until_sent", "until_heard")
 _WITH_ANOTHER: Final = 0.25
@@ -41,8 +43,15 @@ class Dice:
     """The random choices of one list of moves."""
 
     def __init__(
-        self, kinds: Collection[str], rng: random.Random, *, has_minority: bool, has_files: bool
+        self,
+        kinds: Collection[str],
+        rng: random.Random,
+        *,
+        has_minority: bool,
+        has_files: bool,
+        is_real: bool = False,
     ) -> None:
+        self._on_top = _ON_TOP_OF_REAL if is_real else ON_TOP
         self.kinds, self.rng = kinds, rng
         self.away = [kind for kind in AWAY if kind in kinds and has_minority]
         self.crashes = [how for how in (KILL, KILL, LOSE, LOSE, TEAR) if kind_of(how) in kinds]
@@ -65,6 +74,7 @@ class Dice:
         `restart` is how often the pivot is crashed, in one of the ways in `crashes` if the test has
         any of them. `on_top` is what may happen to the minority besides the partition.
         """
+        on_top = self._on_top if on_top is ON_TOP else on_top
         away = [kind for kind in (PARTITION, self.pick(*on_top)) if kind in self.away]
         if self.away and PARTITION not in self.away:
             away = [self.pick(*self.away)]

@@ -5,12 +5,14 @@ to kill a dead process is no error, but no evidence either.
 """
 
 from abc import abstractmethod
+from collections.abc import Collection
 from typing import ClassVar, Final
 
 from labrys.control.environments.process import State
 from labrys.control.errors import ClusterError
 from labrys.control.nemesis._timing.polling import poll_state
 from labrys.control.nemesis.aimed import AimedFault
+from labrys.control.nemesis.network._gates import Gates
 from labrys.control.nemesis.package import KEPT_DOWN, Outcome, Planned, each
 
 SETTLE_TIMEOUT_S: Final = 2.0
@@ -24,6 +26,8 @@ class ProcessFault(AimedFault):
     hurt_state: ClassVar[State]
     """The state of the process while the fault is in force."""
     hurt_word: ClassVar[str]
+    _moved: Collection[str] = ()
+    """The targets of a move on real nodes. Its undo spares the others their scripts."""
 
     @abstractmethod
     def hurt(self, node: str) -> None:
@@ -41,6 +45,8 @@ class ProcessFault(AimedFault):
             self.hurt(node)
             return before, self._settled(node, before)
 
+        if isinstance(getattr(self.env, "network", None), Gates):
+            self._moved = planned.targets
         found, errors = each(planned.targets, inject)
         effective = {
             node: before is not self.hurt_state and after is self.hurt_state
@@ -70,7 +76,8 @@ class ProcessFault(AimedFault):
                 after = self._left(node)
             return f"is {after}, was {before}" if before is not after else f"is {after}"
 
-        done, errors = each(self._undone_nodes, revert)
+        moved, self._moved = self._moved or self.env.nodes, ()
+        done, errors = each([node for node in self._undone_nodes if node in moved], revert)
         return Outcome(done=done, errors=errors)
 
     def _settled(self, node: str, before: State) -> State:

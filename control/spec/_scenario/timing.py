@@ -274,6 +274,7 @@ class Moves(FixedTimes):
             has_minority=self._has_minority,
             has_files=self._has_files,
             is_real=not self._backend.is_simulated,
+            has_retries=bool(spec.workload_options.get("sessions")),
         )
         drawn = with_commands(drawn, commands.kinds_in(spec.faults), rng)
         role = None if self._role == self._largest_role else self._role

@@ -9,6 +9,7 @@ from itertools import pairwise
 import pytest
 from tests.control.hunt.test_commands import JOURNAL
 from tests.control.hunt.test_move_seeds import held_kinds
+from tests.control.hunt.test_small_seeds import MYDB
 from tests.control.hunt.test_strategies import strategies
 from tests.control.sim.moves.test_moves_runs import RAFT
 from tests.whole_runs import labrys
@@ -89,3 +90,13 @@ echo "$rules" | {real} "$@"
     assert "1 of 1 seeds run" in hunted.stdout
     refused = labrys("test", *words, "--moves=2", "--nodes=3")
     assert (refused.returncode, "nfnetlink_queue" in refused.stdout) == (4, True)
+
+
+def test_a_store_without_sessions_gets_no_tour_for_retries():
+    *_, (name, third) = strategies(3, env="netns", system=MYDB)
+    assert (name, held_kinds(third)) == ("tours", {"disk"})
+
+
+def test_a_tour_for_retries_interrupts_writes_again_and_again():
+    moves = Scenario.of(first_seeds(3)[-1]).timing.moves
+    assert sum(move.writes > 9 and bool(move.until_sent or move.until_heard) for move in moves) == 3
