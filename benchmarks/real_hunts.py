@@ -1,14 +1,18 @@
-"""How long the default hunt needs for raftkv's bugs on real nodes, in wall time from the command.
+"""How long the default hunt needs for seeded bugs on real nodes, in wall time from the command.
 
     python -m benchmarks.real_hunts                                # 27 bugs in Docker, 300 s each
     python -m benchmarks.real_hunts --before d7d00be3              # side by side with a commit
     python -m benchmarks.real_hunts --aside                        # the other 26 bugs
+    python -m benchmarks.real_hunts --store raft --budget 120      # a store of the yardstick
     python -m benchmarks.real_hunts --env netns --budget 90        # quicker, to compare designs
     python -m benchmarks.real_hunts --without gates --examine      # also with pivots; with causes
 
-The bugs are those that a known script shows to clients. Every second one may guide changes to the
-hunt, and the others are kept aside. Each bug has its own first seed, so that no lucky or unlucky
-seed counts 27 times. The versions take turns, and so meet the same load.
+raftkv's bugs are those that a known script shows to clients. Every second one may guide changes to
+the hunt, and the others are kept aside. Each bug has its own first seed, so that no lucky or
+unlucky seed counts 27 times. The versions take turns, and so meet the same load.
+
+The time between seeds runs from the last operation of one to the first of the next. So it has the
+tear-down, the check and the set-up, but not what a hunt does beside a running seed.
 """
 
 import argparse
@@ -19,16 +23,15 @@ import tempfile
 import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from itertools import pairwise
 from pathlib import Path
 from signal import SIGINT
 from typing import NamedTuple
 
-import yaml
 from benchmarks._measuring.rig import Labrys, rigs
+from benchmarks.yardstick._stores import RAFTKV, Bug, bugs_of, stores, system, without_script
 
-from labrys.node.bugs import BUGS
-
-_WITHOUT_SCRIPT = Path(__file__).with_name("yardstick") / "raftkv" / "without-script.yaml"
 _LAP = 100
 _POLL_S = 0.2
 _ENDS_WITHIN_S = 180.0
@@ -44,32 +47,57 @@ class Hunted(NamedTuple):
     why: str
     has_cause: bool
     has_test: bool
+    between_s: Sequence[float] = ()
 
 
-def bugs(*, aside: bool) -> list[str]:
+class _Histories:
+    """When the history of each run of a hunt began to grow, and when it stopped."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        self._spans_s: dict[Path, tuple[float, float]] = {}
+
+    def look(self) -> None:
+        for file in self._folder.glob("*/2*/history.jsonl"):
+            with suppress(OSError):  # The hunt has just removed it.
+                if (facts := file.stat()).st_size:
+                    began_s, _ = self._spans_s.get(file, (facts.st_mtime, 0))
+                    self._spans_s[file] = began_s, facts.st_mtime
+
+    def between_s(self) -> list[float]:
+        spans_s = sorted(self._spans_s.values())
+        return [began_s - ended_s for (_, ended_s), (began_s, _) in pairwise(spans_s)]
+
+
+def bugs(store: str, *, aside: bool) -> list[Bug]:
     """Return the bugs that may guide changes, or the others."""
-    unseen = yaml.safe_load(_WITHOUT_SCRIPT.read_text())
-    return [name for name in BUGS if name not in unseen][aside::2]
+    if store != RAFTKV:
+        return [bug for bug in bugs_of(store) if (bug.group != "tuned") == aside]
+    unseen = without_script()
+    return [bug for bug in bugs_of(store) if bug.name not in unseen][aside::2]
 
 
-def first_seed(bug: str, offset: int) -> int:
-    """Return the start of a lap that no other bug has."""
-    return (offset * len(BUGS) + [*BUGS].index(bug) + 1) * _LAP + 1
+def first_seed(bug: Bug, offset: int) -> int:
+    """Return the start of a lap that no other bug of the store has."""
+    all_bugs = bugs_of(bug.store)
+    return (offset * len(all_bugs) + all_bugs.index(bug) + 1) * _LAP + 1
 
 
-def hunt(rig: Labrys, bug: str, options: argparse.Namespace) -> Hunted:
+def hunt(rig: Labrys, bug: Bug, options: argparse.Namespace) -> Hunted:
     """Hunt for a bug until a run is invalid, or the budget is used up."""
     with tempfile.TemporaryDirectory(prefix="real-hunts-") as temporary:
-        folder = (options.keep / rig.name / bug) if options.keep else Path(temporary)
+        folder = (options.keep / rig.name / bug.name) if options.keep else Path(temporary)
         folder.mkdir(parents=True, exist_ok=True)
-        words = ["--env", options.env, "--bug", bug, "--no-invariants", "--runs-dir", str(folder)]
+        words = ["--env", options.env, "--system", system(bug.store), "--runs-dir", str(folder)]
+        words += ["--bug", bug.name, "--no-invariants"] if bug.store == RAFTKV else bug.flags
         words += ["--seed", str(first_seed(bug, options.offset))]
         command = rig._command("hunt", *words, "--time-budget", f"{options.budget}s")
         with (folder / "out").open("w") as out, (folder / "err").open("w") as err:
-            began_s, found_s = time.monotonic(), None
+            began_s, found_s, histories = time.monotonic(), None, _Histories(folder)
             process = subprocess.Popen(command, stdout=out, stderr=err, start_new_session=True)
             while (taken_s := time.monotonic() - began_s) < options.budget:
                 has_ended = process.poll() is not None
+                histories.look()
                 if _invalid_run(folder):
                     found_s = taken_s
                 if found_s or has_ended:
@@ -86,7 +114,8 @@ def hunt(rig: Labrys, bug: str, options: argparse.Namespace) -> Hunted:
         last = seeds[-1] if seeds else {}
         why = f"seed {last['seed'] % _LAP}, {last['verdict']}: {last['why']}" if last else ""
         has_test = bool((last.get("test") or {}).get("path"))
-        return Hunted(bug, rig.name, found_s, why, bool(last.get("needs")), has_test)
+        has_cause, between_s = bool(last.get("needs")), histories.between_s()
+        return Hunted(bug.name, rig.name, found_s, why, has_cause, has_test, between_s)
 
 
 def _invalid_run(folder: Path) -> bool:
@@ -113,6 +142,8 @@ def summary(hunts: Sequence[Hunted], *, is_examined: bool) -> list[str]:
         if name != names[0] and (both := times_s.keys() & found[names[0]].keys()):
             ratio = sum(times_s[b] for b in both) / sum(found[names[0]][b] for b in both)
             line += f"; {ratio:.2f} of the time of {names[0]} for the {len(both)} that both find"
+        if between_s := [each for one in own for each in one.between_s]:
+            line += f"; {statistics.mean(between_s):.1f} s between seeds"
         if is_examined:
             tests, causes = sum(h.has_test for h in own), sum(h.has_cause for h in own)
             line += f"; {tests} with a test, {causes} with a cause"
@@ -124,9 +155,12 @@ def main() -> None:
     """Hunt, and print a line for each hunt and for each version."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--env", default="docker")
+    parser.add_argument("--store", default=RAFTKV, choices=[RAFTKV, *stores()])
     parser.add_argument("--budget", type=int, default=300, help="seconds for each hunt (300)")
     parser.add_argument("--aside", action="store_true", help="the bugs that are kept aside")
-    parser.add_argument("--only", help="bugs, separated by commas")
+    parser.add_argument(
+        "--only", type=lambda text: text.split(","), help="bugs, separated by commas"
+    )
     parser.add_argument("--offset", type=int, default=0, help="use other first seeds")
     parser.add_argument("--before", help="a commit to compare with")
     parser.add_argument("--without", action="append", default=[], help="a part to turn off")
@@ -134,11 +168,12 @@ def main() -> None:
     parser.add_argument("--jobs", type=int, default=1, help="hunts at a time")
     parser.add_argument("--keep", type=Path, help="a folder for the runs and the output")
     options = parser.parse_args()
-    wanted = options.only.split(",") if options.only else bugs(aside=options.aside)
-    if unknown := [name for name in wanted if name not in BUGS]:
+    known, names = {bug.name: bug for bug in bugs_of(options.store)}, options.only or []
+    if unknown := [name for name in names if name not in known]:
         parser.error(f"no such bug: {', '.join(unknown)}")
+    wanted = [known[name] for name in names] or bugs(options.store, aside=options.aside)
 
-    def printed(task: tuple[Labrys, str]) -> Hunted:
+    def printed(task: tuple[Labrys, Bug]) -> Hunted:
         done = hunt(*task, options)
         taken = "missed" if done.found_s is None else f"{done.found_s:.0f} s"
         more = " +cause" * done.has_cause + " +test" * done.has_test

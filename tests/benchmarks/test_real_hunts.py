@@ -6,7 +6,7 @@ from labrys.control.hunt._strategies.table import lap_and_place
 
 
 def test_each_bug_is_in_one_half_and_begins_a_lap_of_its_own():
-    tuned, aside = bugs(aside=False), bugs(aside=True)
+    tuned, aside = bugs("raftkv", aside=False), bugs("raftkv", aside=True)
     assert (len(tuned), len(aside), len({*tuned, *aside})) == (27, 26, 53)
     laps = {lap_and_place(first_seed(bug, offset)) for bug in tuned + aside for offset in (0, 1)}
     assert (len(laps), {place for _, place in laps}) == (106, {0})
