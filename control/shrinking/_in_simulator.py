@@ -71,7 +71,8 @@ def examine_in_simulator(
             return _unexamined(run, INTERRUPTED if interruption.count else str(error), say)
         same = next(it for it in failures_of(twin.read_results() or {}) if failure.is_shown_by(it))
         say(f"  simulator  shows the same failure, {same.name}; its cause and test follow")
-        with closing(Workers(print, folder, interruption, 1, on_own_cores=False)) as workers:
+        idle = Workers(lambda *_: None, folder, interruption, 1, on_own_cores=False)
+        with closing(idle) as workers:
             examined = examine(twin, same.name, workers, say, may_repeat=False, real=run)
         if cause := needs_in_words(twin.read_results() or {}, same.name):
             borrow_cause(run, failure, cause)
