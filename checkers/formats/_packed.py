@@ -9,12 +9,14 @@ no other program takes it for the whole text. As long as `NAME` exists, it has t
 """
 
 import errno
+import gzip
 import io
 import os
 import struct
 import sys
 import zlib
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO, Any, Final
 
@@ -60,7 +62,9 @@ def open_lines(path: Path) -> IO[bytes]:
     if path.suffix == ".jsonl" and path.is_file() and not is_packed(path):
         with suppress(FileNotFoundError):  # It has just been replaced.
             return io.BufferedReader(_Text(path, is_packed=False))
-    if is_packed(stored := stored_path(path)) or stored != path:
+    if not is_packed(stored := stored_path(path)) and stored != path and _is_gzip(stored):
+        return io.BufferedReader(_Unzipped(stored))
+    if is_packed(stored) or stored != path:
         return io.BufferedReader(_Text(stored, is_packed=True))
     return path.open("rb")
 
@@ -83,6 +87,48 @@ def is_packed(path: Path) -> bool:
         with suppress(FileNotFoundError), path.open("rb") as file:
             return file.read(len(_MAGIC)) == _MAGIC
     return False
+
+
+def _is_gzip(path: Path) -> bool:
+    """Whether `gzip` has written this file: its header has no extra field, unlike a block's."""
+    with path.open("rb") as file:
+        head = file.read(4)
+    return len(head) == 4 and head[:3] == _MAGIC[:3] and not head[3] & _MAGIC[3]
+
+
+class _Unzipped(io.RawIOBase):
+    """The text of a run's file that the user has compressed."""
+
+    def __init__(self, path: Path) -> None:
+        self.name = str(path)
+        self._file = gzip.GzipFile(path)
+
+    def readable(self) -> bool:
+        return True
+
+    def seekable(self) -> bool:
+        return True
+
+    def close(self) -> None:
+        if hasattr(self, "_file"):
+            self._file.close()
+        super().close()
+
+    def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
+        with self._as_os_error():
+            return self._file.seek(offset, whence)
+
+    def readinto(self, buffer: Any) -> int:
+        with self._as_os_error():
+            return self._file.readinto(buffer)
+
+    @contextmanager
+    def _as_os_error(self) -> Iterator[None]:
+        try:
+            yield
+        except (EOFError, zlib.error, gzip.BadGzipFile) as error:
+            what = f"{Path(self.name).name} is damaged or cut off: {error}"
+            raise OSError(errno.EINVAL, what, self.name) from None
 
 
 class _Text(io.RawIOBase):

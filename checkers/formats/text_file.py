@@ -16,6 +16,7 @@ UNPACKED_BYTES_MAX: Final = 1 << 30
 _PIECE_BYTES: Final = 1 << 16
 GZIP: Final = b"\x1f\x8b"
 """How a file begins that is packed with gzip."""
+_TAR_HEADER_BYTES: Final = 512
 _PACKED: Final = {
     b"PK\x03\x04": "zip",
     b"BZh": "bzip2",
@@ -66,11 +67,20 @@ def read_unpacked(path: str | Path) -> bytes:
 
     Raises LineError for one that is damaged, too large, or packed otherwise.
     """
+    assert_no_archive(path)
     data = read_text(Path(path))
-    for magic, name in _PACKED.items():
-        if data.startswith(magic):
-            raise LineError(f"the file is compressed with {name}: unpack it first", 1)
     return _in_utf8(_unpacked(path) if data.startswith(GZIP) else data)
+
+
+def assert_no_archive(path: str | Path) -> None:
+    """Raise LineError if labrys cannot unpack a file by itself, and OSError."""
+    with open_lines(Path(path)) as file:
+        head = file.read(_TAR_HEADER_BYTES)
+    for magic, name in _PACKED.items():
+        if head.startswith(magic):
+            raise LineError(f"the file is compressed with {name}: unpack it first", 1)
+    if "\0ustar" in read_head(path)[:_TAR_HEADER_BYTES]:
+        raise LineError("the file is a tar archive: unpack it first", 1)
 
 
 def unpacked_size(path: str | Path) -> int:
