@@ -13,6 +13,7 @@ import msgspec
 
 from labrys.checkers._responses import increments, registers
 from labrys.checkers._responses.calls import OK
+from labrys.checkers._responses.likely_order import has_likely_order
 from labrys.checkers._responses.search import CallSearch, Impossible, Made
 from labrys.checkers._responses.store import Store, in_words, keys_of
 from labrys.checkers._support.supplements import Supplement
@@ -103,7 +104,10 @@ class Responses(Supplement):
                 report.convict(impossible)
             return
         initial = {} if self._initial is None else dict.fromkeys(keys, self._initial)
-        search = CallSearch(Store(initial, has_one_key=len(keys) == 1), made, budget)
+        store = Store(initial, has_one_key=len(keys) == 1)
+        if has_likely_order(store, made):
+            return
+        search = CallSearch(store, made, budget)
         if isinstance(search.outcome, GaveUp):
             spent, key = search.outcome.spent, key_name(min(keys))
             report.doubt(

@@ -24,20 +24,24 @@ class Store(Mixed):
 
     def action_of(self, call: Call) -> Action | None:
         """Return what a call did, or None if it neither changed nor showed anything."""
+        if (found := self.function_and_response(call)) is None:
+            return None
+        f, response = found
+        arguments = json_text(call.arguments[0] if f == "txn" else call.arguments)
+        is_pure = call.outcome not in (OK, UNKNOWN) or (f == "txn" and only_reads(call))
+        return Action(self._refused(f) if is_pure else f, arguments, response)
+
+    def function_and_response(self, call: Call) -> tuple[str, str | None] | None:
+        """Return these parts of its action. The response is None if it claims nothing."""
         if call.outcome == FAILED or (call.outcome == UNKNOWN and only_reads(call)):
             return None
         f = _FUNCTIONS.get(call.method, call.method)
-        arguments = json_text(call.arguments[0] if f == "txn" else call.arguments)
         if call.outcome == UNKNOWN:
-            return Action(f, arguments)
-        if call.outcome != OK:
-            return Action(self._refused(f), arguments, json_text({call.outcome: call.value}))
-        if f == "txn":
-            f = self._refused(f) if only_reads(call) else f  # which marks it as read-only
-        elif f != "read" and (f != "add" or call.value is None):
-            # Some clients return silently from the delete of a missing key.
-            return Action(f, arguments, json_text({OK: None}) if f in ("cas", "append") else None)
-        return Action(f, arguments, json_text({OK: call.value}))
+            return f, None
+        if call.outcome != OK or f in ("txn", "read") or (f == "add" and call.value is not None):
+            return f, json_text({call.outcome: call.value})
+        # Some clients return silently from the delete of a missing key.
+        return f, json_text({OK: None}) if f in ("cas", "append") else None
 
     def _agrees(self, response: Hashable, code: str, value: str) -> bool:
         if super()._agrees(response, code, value):

@@ -173,17 +173,16 @@ def _add(held: _Held, key: str, delta: str) -> _Outcome:
     return "ok", total
 
 
-def _txn(held: _Held, *micros: str) -> _Outcome:
+def _txn(held: _Held, *micros: tuple[str, str, str, str]) -> _Outcome:
     now, results = dict(held), []
-    for micro in micros:
-        word, key, value = msgspec.json.decode(micro)
+    for word, key, value, text in micros:
         if word == "r":
-            results.append(f'["r",{json_text(key)},{now.get(key, "null")}]')
+            results.append(f"{text}{now.get(key, 'null')}]")
             continue
-        code, found = (_write if word == "w" else _append)(now, key, json_text(value))
+        code, found = (_write if word == "w" else _append)(now, key, value)
         if code != "ok":
             return code, found
-        results.append(micro)
+        results.append(text)
     held.update(now)
     return "ok", f"[{','.join(results)}]"
 
@@ -219,10 +218,20 @@ def _is_call(f: str, argument: Any) -> bool:
 
 
 @lru_cache(maxsize=1 << 16)
-def _parts(call: str) -> tuple[str, ...]:
+def _parts(call: str) -> tuple[Any, ...]:
+    return _parts_of(msgspec.json.decode(call))
+
+
+def _parts_of(arguments: list[Any]) -> tuple[Any, ...]:
     """Return the arguments of an operation as `_DO` takes them."""
-    first, *others = msgspec.json.decode(call)
-    return first if isinstance(first, str) else json_text(first), *map(json_text, others)
+    if isinstance(key := arguments[0], str):
+        return key, *map(json_text, arguments[1:])
+    return tuple(
+        (word, key, "", f'["r",{json_text(key)},')
+        if word == "r"
+        else (word, key, json_text(value), json_text([word, key, value]))
+        for word, key, value in arguments
+    )
 
 
 def _values_in(result: str) -> set[str]:
