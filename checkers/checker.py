@@ -9,7 +9,7 @@ from typing import Any, Protocol, TypeVar, runtime_checkable
 import msgspec
 
 from labrys.checkers.fault import FaultEvent
-from labrys.checkers.history import ORDER, UNTIMED, Doubt, History
+from labrys.checkers.history import ORDER, UNTIMED, Doubt, History, Operation
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 from labrys.checkers.wording import with_op_numbers
 
@@ -60,6 +60,8 @@ class Evidence(msgspec.Struct, frozen=True):
     """The lines of a system's `log_files`, by node and by their path in the run."""
     _leaders: Mapping[int, str] = {}
     """By the id of a fault: the node that was the leader when it began, if that is known."""
+    _operations: Callable[[], Iterable[Operation]] | None = None
+    """Yields all operations, for a checker of the run that gets only the history's beginning."""
 
 
 class Checker(Protocol):

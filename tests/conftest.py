@@ -10,6 +10,7 @@ from types import SimpleNamespace
 import pytest
 from hypothesis import HealthCheck, settings
 from tests import needs, tiers
+from tests.any_size import judge_twice
 from tests.containers import compose_command
 from tests.containers.sharing import SharedEngine
 from tests.control.viewer.viewer_runs import Runs
@@ -45,6 +46,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--regenerate-transcripts",
         action="store_true",
         help="write what the commands in tests/node/transcripts lead to now, to be read as a diff",
+    )
+    parser.addoption(
+        "--any-size",
+        action="store_true",
+        help="judge the runs of all tests a second time, as long histories",
     )
     parser.addoption(
         "--schedules",
@@ -87,6 +93,8 @@ def pytest_collection() -> Generator[None, object, object]:
 
 def pytest_itemcollected(item: pytest.Item) -> None:
     """Mark the tests of whole folders."""
+    if item.config.getoption("--any-size") and "any_size" not in item.fixturenames:
+        item.fixturenames.append("any_size")
     for folder in _INTEGRATION_FOLDERS.keys() & item.path.parents:
         item.add_marker(pytest.mark.integration(needs=_INTEGRATION_FOLDERS[folder]))
 
@@ -111,6 +119,17 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     gc.callbacks.clear()  # they would swallow what a signal raises at a limit of time or memory
     pin_seeds(item.path.name)  # for the fixtures that the tests of a module share
     needs.require(*needs.of(item))
+
+
+@pytest.fixture
+def any_size() -> Iterator[None]:
+    """Require that each run gets the same results as a short and as a long history."""
+    differences: list[tuple[object, object]] = []
+    with pytest.MonkeyPatch.context() as patch:
+        judge_twice(patch, differences)
+        yield
+    for short, long in differences:
+        assert long == short
 
 
 _SHARES = {"first": (0, 10), "more": (10, 20), "first and more": (0, 20), "others": (20, 100)}

@@ -12,7 +12,6 @@ SINGLE_FILE_PACKAGES = {
     "control/nemesis/_connections",
     "control/nemesis/_damage",
     "control/nemesis/_sizes",
-    "workloads/_final",
 }
 
 

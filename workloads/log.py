@@ -263,9 +263,10 @@ def main_ops(options: LogOptions, concurrency: int) -> Source:
 def read_to_the_end(options: LogOptions, concurrency: int, recorded: Iterable[Op]) -> Source:
     """Return the ops that complete the logs in `recorded`: the newest ones are read by everybody,
     and each of the others by one worker."""
-    recorded = list(recorded)
     highest: Counter[str | None] = Counter()
+    last: dict[str | None, Op] = {}
     for op in recorded:
+        last[op.key] = last.pop(op.key, op)
         if op.f == "send" and op.type is OpType.INVOKE:
             highest[op.key] = max(highest[op.key], op.value)
 
@@ -273,7 +274,7 @@ def read_to_the_end(options: LogOptions, concurrency: int, recorded: Iterable[Op
         groups = dict.fromkeys(GROUPS, False)
         return delay(_PAUSE_S, Ending(key, highest[key] + 1, dict.fromkeys(threads, 0), groups))
 
-    keys, workers = last_used(recorded), range(concurrency)
+    keys, workers = last_used(last.values()), range(concurrency)
     newest, others = keys[:FINAL_KEYS_EVERYWHERE], keys[FINAL_KEYS_EVERYWHERE:]
     return any_of(
         *[ending(key, workers) for key in newest],

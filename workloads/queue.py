@@ -13,6 +13,7 @@ from labrys.workloads.client import DefiniteError, IndefiniteError
 from labrys.workloads.generator import (
     PENDING,
     Generator,
+    Pending,
     Source,
     Step,
     any_of,
@@ -29,6 +30,8 @@ from labrys.workloads.workload import Workload
 ENQUEUE_SHARE: Final = 0.5
 _PAUSE_S: Final = 0.02
 """The pause between two values that are dequeued at the end."""
+_PACED_KEYS: Final = 32
+"""Older queues are emptied without that pause, unless a dequeue fails."""
 
 
 class QueueOptions(KeyedOptions, frozen=True, forbid_unknown_fields=True):
@@ -68,6 +71,22 @@ class UntilEmpty(Generator, frozen=True):
     def update(self, ctx: Context, event: Op) -> Generator:
         is_empty = event.type is OpType.OK and event.value is None
         return UntilEmpty(self.child.update(ctx, event), self.is_done or is_empty)
+
+
+class _PausedAtFailures(Generator, frozen=True):
+    child: Generator
+    due_ns: int = 0
+
+    def op(self, ctx: Context) -> Step | None:
+        if ctx.time < self.due_ns:
+            return Pending(self.due_ns), self
+        step = self.child.op(ctx)
+        return None if step is None else (step[0], _PausedAtFailures(step[1]))
+
+    def update(self, ctx: Context, event: Op) -> Generator:
+        has_failed = event.type in (OpType.FAIL, OpType.INFO)
+        due_ns = event.time + round(_PAUSE_S * 1e9) if has_failed else self.due_ns
+        return _PausedAtFailures(self.child.update(ctx, event), due_ns)
 
 
 class QueueClient(KeyValueClient):
@@ -115,11 +134,14 @@ def drain(options: QueueOptions, concurrency: int, recorded: Iterable[Op]) -> So
     """Return the ops that empty the queues in `recorded`, each by one worker."""
     keys = last_used(recorded)
 
+    def drain_of(place: int) -> Generator:
+        dequeues = repeat(template("dequeue", key=keys[place]))
+        if place < _PACED_KEYS:
+            return UntilEmpty(delay(_PAUSE_S, dequeues))
+        return UntilEmpty(_PausedAtFailures(dequeues))
+
     def drains_of(thread: int) -> Source:
-        return [
-            UntilEmpty(delay(_PAUSE_S, repeat(template("dequeue", key=key))))
-            for key in keys[thread::concurrency]
-        ]
+        return [*map(drain_of, range(thread, len(keys), concurrency))]
 
     return any_of(*[on_threads([thread], drains_of(thread)) for thread in range(concurrency)])
 

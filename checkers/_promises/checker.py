@@ -5,7 +5,7 @@ is repeated while every call of the model is watched, and the responses that it 
 compared with the other responses of the same method.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable
 from itertools import pairwise
 from typing import Any, Final, cast
 
@@ -16,15 +16,17 @@ from labrys.checkers._promises.likely_orders import has_likely_order
 from labrys.checkers._promises.model import PlainModel, Response, is_observation
 from labrys.checkers._promises.objects import Call, Outcome, place_in_model
 from labrys.checkers._promises.promise import Kind, PromiseError, means_absent, shown
-from labrys.checkers._promises.results import ANY, is_field_name, scalars, type_of, unknown_fields
+from labrys.checkers._promises.results import ANY, type_of, unknown_fields
+from labrys.checkers._promises.whole_run import WholeRun, field_names
 from labrys.checkers.budget import Budget
 from labrys.checkers.checker import Evidence
-from labrys.checkers.history import FINAL, FOREVER, RETURNED, History, Operation
+from labrys.checkers.history import FOREVER, History, Operation, Phases
 from labrys.checkers.linearizability.checker import Judged, Linearizable, _undecided
 from labrys.checkers.linearizability.decide import GaveUp, decide
 from labrys.checkers.linearizability.explain import explained
 from labrys.checkers.linearizability.object_history import Subject
 from labrys.checkers.linearizability.search import Stuck, Survived
+from labrys.checkers.text import json_text
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 from labrys.checkers.wording import ended
 
@@ -44,12 +46,28 @@ class ModelChecker(Linearizable):
     def __init__(self, model: PlainModel, *, all_keys: bool = True) -> None:
         super().__init__(model, all_keys=all_keys)
         self._plain = model
-        self._history = History(())
+        self._run = WholeRun(model.promise, tuple, Phases(()))
 
     def check(self, history: History, evidence: Evidence) -> CheckResult:
         """See `Linearizable`. A mistake of the model makes the whole result an error."""
-        self._history = history
-        result = super().check(history, evidence)
+        self._run = WholeRun(self._plain.promise, lambda: history.operations, history.phases)
+        return self._concluded(super().check(history, evidence), evidence)
+
+    def check_portions(self, portions: Iterable[History], evidence: Evidence) -> CheckResult:
+        """See `Linearizable`. What speaks against the model is taken from all portions."""
+        if (operations := evidence._operations) is None:
+            return super().check_portions(portions, evidence)
+        parts: list[CheckResult] = []
+        for portion in portions:
+            if not parts:
+                self._run = WholeRun(self._plain.promise, operations, portion.phases)
+            parts.append(super().check(portion, evidence))
+            if any(finding.kind == _MISTAKE for finding in parts[-1].findings):
+                return self._concluded(parts[-1], evidence)
+        whole = self.together(parts) if parts else super().check(History(()), evidence)
+        return self._concluded(whole, evidence)
+
+    def _concluded(self, result: CheckResult, evidence: Evidence) -> CheckResult:
         for finding in result.findings:
             if finding.kind == _MISTAKE:
                 hint = "the mistake is in the model or the client, so the service was not checked"
@@ -144,12 +162,12 @@ class ModelChecker(Linearizable):
                 f"if {code} only means that the caller should try again, pass transient={[code]} "
                 "to Workload.of"
             )
-        used = {one.key for one in self._history.operations if one.is_ok}
-        if len(result.data["invalid_keys"]) == len(used) >= _SUSPICIOUS_MIN:
+        if len(result.data["invalid_keys"]) == len(self._run.seen.used) >= _SUSPICIOUS_MIN:
             return "every object fails the check, so make sure that the model itself is correct"
         first_fault_ns = min((event.time for event in evidence.faults), default=FOREVER)
+        calls = self._run.calls_before(result.findings, first_fault_ns)
         for finding in result.findings:
-            if self._is_undisturbed(finding, first_fault_ns):
+            if _are_undisturbed(calls[finding.key], finding.moment or 0, first_fault_ns):
                 return (
                     f"no fault and no concurrent call is involved in op {max(finding.ops)}, so "
                     "first make sure that the model itself is correct"
@@ -158,27 +176,14 @@ class ModelChecker(Linearizable):
 
     def _may_show_loss(self, code: str) -> bool:
         """Whether a refusal says that an object is gone, or is still given after the recovery."""
-        history, promise = self._history, self._plain.promise
-        final = (each for each in history.operations if history.phases.of(each.call) == FINAL)
-        last_answers = {one.key: promise.refusal_in(one.completion) for one in final}
-        return means_absent(code) or code in last_answers.values()
-
-    def _is_undisturbed(self, finding: Finding, first_fault_ns: int) -> bool:
-        """Whether the calls on its object came one after the other, before the first fault."""
-        moment = finding.moment or 0
-        calls = [
-            each for each in self._history.operations_by_key()[finding.key] if each.call < moment
-        ]
-        is_serial = all((a.ret or FOREVER) < b.call for a, b in pairwise(calls))
-        return is_serial and bool(calls) and ended(calls[-1]).time < first_fault_ns
+        return means_absent(code) or code in self._run.seen.last_refusals.values()
 
     def _shares_id(self, subject: Subject) -> bool:
         """Whether the service gave the id of this object to another one too."""
         first, methods = subject.operations[0], self._plain.promise.methods
         if not (first.is_ok and methods[first.f].returns_id):
             return False
-        created = (one for one in self._history.operations if methods[one.f].returns_id)
-        return len([one for one in created if one.value == first.value]) > 1
+        return self._run.seen.ids[json_text(first.value)] > 1
 
     def _misreading(self, subject: Subject, stuck: Stuck) -> PromiseError | None:
         """Return the mistake, if the model rejects a form of response that is the usual one."""
@@ -197,7 +202,7 @@ class ModelChecker(Linearizable):
         promise, found = self._plain.promise, response.result
         if outcome.refusal is not None and response.refusal is not None:
             is_unknown = response.refusal not in (_GONE, *promise.model_codes)
-            seen = {promise.refusal_in(each.completion) for each in self._history.operations}
+            seen = self._run.seen.refusals
             if is_unknown and outcome.refusal is not ANY and outcome.refusal not in seen:
                 return (
                     f"refuses with the code {outcome.refusal!r} where the client reports "
@@ -225,19 +230,21 @@ class ModelChecker(Linearizable):
         return None
 
     def _always(self, name: str, holds: Callable[[Any], bool]) -> bool:
-        return all(map(holds, self._results(name)))
+        return all(map(holds, self._run.seen.results[name].values()))
 
-    def _results(self, name: str) -> Iterator[Any]:
-        return (
-            one.value[RETURNED] for one in self._history.operations if one.f == name and one.is_ok
-        )
+
+def _are_undisturbed(calls: list[Operation], moment: int, first_fault_ns: int) -> bool:
+    """Whether the calls on an object came one after the other, before the first fault."""
+    calls = [each for each in calls if each.call < moment]
+    is_serial = all((a.ret or FOREVER) < b.call for a, b in pairwise(calls))
+    return is_serial and bool(calls) and ended(calls[-1]).time < first_fault_ns
 
 
 def _has(field: str) -> Callable[[Any], bool]:
     """Return whether a result has a field, unless it has no fields at all."""
 
     def has(result: Any) -> bool:
-        names = {value for where, value in scalars(result) if is_field_name(where)}
+        names = field_names(result)
         return not names or field in names
 
     return has

@@ -295,6 +295,7 @@ def _judged_again(
             run.stored_history(),
             losses=_read_losses(run.ledger),
             _roles=read_roles(run.path),
+            _say=partial(click.echo, err=True),
         )
     )
     checkers = by_evidence(

@@ -5,7 +5,7 @@
 
 import gc
 import time
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import datetime
 from functools import partial
@@ -92,6 +92,7 @@ def judge_run(
     _log_files: Mapping[str, Mapping[str, Sequence[str]]] | None = None,
     _preloaded: "Preloaded | None" = None,
     _roles: "Iterable[RoleChange]" = (),
+    _say: Callable[[str], None] = lambda line: None,
 ) -> dict[str, CheckResult]:
     """Return the results of all checkers of this test by name, the main one first.
 
@@ -127,6 +128,7 @@ def judge_run(
         recorded=recorded,
         losses=losses,
         preloaded=_preloaded,
+        say=_say,
     )
 
 
@@ -219,15 +221,19 @@ def _judge_whole(
     recorded: "Recorded | None",
     losses: "Sequence[PowerLoss]",
     preloaded: "Preloaded | None",
+    say: Callable[[str], None] = lambda line: None,
 ) -> dict[str, CheckResult]:
     """Run the checkers of a run or a scripted test, and apply the rules to their results."""
     from labrys.checkers._responses.calls_file import read_with_calls
+    from labrys.checkers.live._large.events import events_of
     from labrys.checkers.run._preload import PreloadChecker, Preloaded
     from labrys.checkers.run.agreement import Agreement
     from labrys.control.judging._names import uniquely_named
     from labrys.control.judging._rules.facts import Facts
     from labrys.control.judging._rules.lifetimes import Lifetimes, can_expire
     from labrys.control.judging._rules.order import amended
+    from labrys.control.judging._rules.overview import Survey
+    from labrys.control.judging._rules.unreached import times_without_nodes
     from labrys.control.store._files.masked import restored
     from labrys.control.systems.file_names import is_file
 
@@ -241,22 +247,26 @@ def _judge_whole(
         checkers.append(PreloadChecker(preloaded or Preloaded()))
     checkers += _of_whole_run(scenario, not_recovered, recorded, history, is_scripted=is_scripted)
     checkers = uniquely_named(checkers)
+    promise, faults = scenario.declared.promise, evidence.faults
+    survey = Survey(history.phases, promise, times_without_nodes(spec.node_names, faults))
     if isinstance(history, History):
         if is_file(spec.system) or is_file(spec.workload):  # their models may know a credential
             history = restored(history, masking.Masker())
         results = _judge(checkers, history, evidence)
+        survey.see_all(history)
         whole_history = partial(History, history.ops)
     else:
-        from labrys.control.judging._large.long_run import judge_long, with_named
+        from labrys.control.judging._large.long_run import judge_long
 
         assert main is not None, "a long history has operations"
         with no_collection():
-            results = judge_long(main, checkers[1:], history, evidence)
+            results = judge_long(main, checkers[1:], history, evidence, survey, say)
         whole_history = partial(read_with_calls, history.path)
-        history = with_named(results, history)
+    overview = survey.overview
     facts = Facts(
         spec,
-        history,
+        events_of(history),
+        overview,
         evidence,
         of_history=[one.name for one in checkers if one.name in results and not is_of_run(one)],
         main=None if main is None else main.name,
@@ -266,8 +276,8 @@ def _judge_whole(
         line_time=_line_time(evidence, started_at),
         checkers=checkers,
         whole_history=whole_history,
-        lifetimes=partial(Lifetimes, scenario, evidence.faults)
-        if can_expire(scenario, evidence.faults)
+        lifetimes=Lifetimes(scenario, faults, overview.phases, overview.remarks)
+        if can_expire(scenario, faults)
         else None,
         has_recovery_limit=bool(
             spec.progress_within
@@ -276,7 +286,7 @@ def _judge_whole(
         ),
         expired=recorded.expired if recorded else {},
         doubtful=recorded.doubtful if recorded else {},
-        promise=scenario.declared.promise,
+        promise=promise,
     )
     return {name: _masked(result) for name, result in amended(results, facts).items()}
 

@@ -63,7 +63,6 @@ def strategies(
         return [_Limited(_Whole(checker))]
     if events.recorded_bytes is not None:  # a long run, whose process has to stay small
         return [
-            _OfRunByKey(checker),
             _ByCheckpoint(checker),
             _InPieces(checker, has_deadline=False),
             _WholeApart(checker),
@@ -194,12 +193,12 @@ class _ByKey(msgspec.Struct, frozen=True):
     """Whether to refuse a key that is longer than that, because there is another way."""
 
     def judge(self, events: EventFile, evidence: Evidence) -> CheckResult:
+        from labrys.checkers.live._large.line_count import bytes_in_memory
         from labrys.checkers.live._large.portions import portions
-        from labrys.checkers.live.long_history import _bytes_in_memory
 
         size_mib = count = 0.0
         for lines in events.pieces():
-            size_mib += _bytes_in_memory(lines) / memory.MIB
+            size_mib += bytes_in_memory(lines) / memory.MIB
             count += lines.count(b"\n")
         share = self.held_mib / max(size_mib, self.held_mib)
         each = portions(
@@ -249,19 +248,6 @@ def _judge_apart(checker: Checker, path: Path, evidence: Evidence) -> CheckResul
             "allows"
         )
         return CheckResult(Verdict.UNKNOWN, str(error), hint=hint, cause=Cause.LIMIT)
-
-
-class _OfRunByKey(msgspec.Struct, frozen=True):
-    """A run, portion by portion; each has the whole time limit."""
-
-    checker: DataChecker
-
-    def judge(self, events: EventFile, evidence: Evidence) -> CheckResult:
-        from labrys.checkers.live.long_history import LongHistory
-
-        if not isinstance(self.checker, KeyChecker):
-            raise Unfit("its keys depend on each other")
-        return self.checker.check_portions(LongHistory(events.path).portions(), evidence)
 
 
 class _ByCheckpoint(msgspec.Struct, frozen=True):

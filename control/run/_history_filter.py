@@ -1,35 +1,28 @@
 """Selects the events that `labrys history` prints, without holding a long history in memory."""
 
 import math
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from itertools import chain
 from typing import Final
 
-from labrys.checkers.history import History
 from labrys.checkers.live._large import search
-from labrys.checkers.live.long_history import LongHistory
+from labrys.checkers.live._large.events import Events
 from labrys.checkers.op import Op
 from labrys.control.errors import UsageError
 
 _AROUND_NS: Final = 500_000_000
 
 
-def event_count(history: History | LongHistory) -> int:
-    """Return the number of events, including nemesis events."""
-    return len(history.ops) if isinstance(history, History) else history.events
-
-
-def with_partner(history: History | LongHistory, index: int) -> dict[int, Op]:
+def with_partner(history: Events, index: int) -> dict[int, Op]:
     """Return an event and its invocation or completion, by index. Raises UsageError."""
-    batches = history._batches if isinstance(history, LongHistory) else lambda _: [[*history.ops]]
-    if not (found := search.with_partners(batches, [index])):
-        last = event_count(history) - 1
+    if not (found := search.with_partners(history._batches, [index])):
+        last = len(history) - 1
         raise UsageError(f"--around {index}: no such operation; the last one is {last}")
     return {op.index: op for op in found}
 
 
 def filtered(
-    history: History | LongHistory,
+    history: Events,
     *,
     key: str | None,
     process: str | None,
@@ -53,10 +46,7 @@ def filtered(
             return False
         return all(search.may_have(lines, word) for word in words)
 
-    ops: Iterable[Op] = history.ops
-    if isinstance(history, LongHistory):
-        ops = chain.from_iterable(history._batches(is_wanted))
-    for op in ops:
+    for op in chain.from_iterable(history._batches(is_wanted)):
         if (
             (key is None or op.key == key)
             and (process is None or str(op.process) == process)

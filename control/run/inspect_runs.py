@@ -9,6 +9,7 @@ import msgspec
 
 from labrys.checkers.formats._streaming.spool import in_batches
 from labrys.checkers.history import History, HistoryError, encode_op, read_history
+from labrys.checkers.live._large.events import events_of
 from labrys.checkers.live.long_history import LongHistory, is_long
 from labrys.checkers.verdict import Verdict
 from labrys.control.errors import UsageError
@@ -17,7 +18,7 @@ from labrys.control.report._status import status_facts, status_of
 from labrys.control.report.anomaly_text import as_json as anomaly_json
 from labrys.control.report.data.build import report_data
 from labrys.control.report.from_here import from_here
-from labrys.control.run._history_filter import event_count, filtered, with_partner
+from labrys.control.run._history_filter import filtered, with_partner
 from labrys.control.spec._project.tested import read_tested
 from labrys.control.store.results import Results
 from labrys.control.store.run_directory import SPEC, RunDirectory, all_runs, find_run
@@ -129,16 +130,16 @@ def print_ops(
     **filters: Any,
 ) -> None:
     """Print the ops of the history from `path` that pass all filters, one line each."""
-    if not (count := event_count(history)):
+    if not (count := len(events := events_of(history))):
         click.echo(f"{path} contains no operations", err=True)
         return
     numbers = history.readings.get("clients", {}) if isinstance(history, History) else {}
     names = {number: name for name, number in numbers.items()}
     filters["process"] = str(numbers.get(filters["process"], "")) or filters["process"]
-    named = {} if filters["around"] is None else with_partner(history, filters["around"])
+    named = {} if filters["around"] is None else with_partner(events, filters["around"])
     filters["around"] = named.get(filters["around"])
     has_printed = False
-    for ops in in_batches(filtered(history, **filters), _ALIGNED_EVENTS):
+    for ops in in_batches(filtered(events, **filters), _ALIGNED_EVENTS):
         if as_json:
             click.echo(b"\n".join(map(encode_op, ops)))
         else:

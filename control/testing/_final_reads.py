@@ -7,7 +7,9 @@ from msgspec.structs import replace
 
 from labrys.checkers.op import Op, OpType
 from labrys.control.clients.router import Router
+from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run._deployment.clients import Clients, Clockwork
+from labrys.control.run._deployment.recap import Recap
 from labrys.control.run._lifecycle.final_phase import FinalClients
 from labrys.control.run._lifecycle.stop import Stop
 from labrys.control.spec._scenario.scenario import Scenario
@@ -41,6 +43,12 @@ def final_clients(
         process = op.process + first_process if isinstance(op.process, int) else op.process
         return replace(history.record(replace(op, process=process)), process=op.process)
 
+    def recap() -> Recap:
+        """Begin anew each time, because an operation of the test may end at any time."""
+        whole = Recap(scenario, partial(read_ledger, run.ledger), is_scripted=True)
+        whole.take(run.read_history().ops)
+        return whole
+
     interpreter = partial(clients.interpreter, margin_s, clockwork_of(nodes), stop)
     # The test may never have asked a follower, so the reads move on from nodes that refuse them.
     rng = stream(scenario.spec.seed or 0, "router")
@@ -50,10 +58,11 @@ def final_clients(
         interpreter(record),
         interpreter,
         router=lambda without: Router(scenario.client_nodes, scenario.workload, rng),
-        recorded=run.read_history,
+        recorded=history._recorder._recorded,
         failed_count=lambda: failed_count,
         mark=lambda value, f: history.remark(f, value),
         clock_ns=nodes.clock_ns,
         sleep=nodes.sleep,
+        recap=recap,
         is_scripted=True,
     )

@@ -1,14 +1,19 @@
 """What `labrys.control.run.long_run` had."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from labrys.checkers.checker import Checker, DataChecker, Evidence
+from labrys.checkers.history import History
 from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.verdict import CheckResult
 from labrys.control.judging._large import long_run
+from labrys.control.judging._rules.order import named_by
 from labrys.moved._former.control_run_in_pieces import HowRead
 
-with_named = long_run.with_named
+
+def with_named(results: Mapping[str, CheckResult], history: LongHistory) -> History:
+    """Return the operations that violations name."""
+    return history.named([*named_by(results)])
 
 
 def judge_long(

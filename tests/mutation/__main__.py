@@ -5,6 +5,7 @@ import sys
 
 from tests.mutation.lies import LIES
 from tests.mutation.promises import PROMISES
+from tests.mutation.runs import Run
 from tests.mutation.score import measure
 
 
@@ -13,7 +14,9 @@ def main() -> int:
     parser.add_argument("workloads", nargs="*", metavar="WORKLOAD", help=", ".join(PROMISES))
     parser.add_argument("--seeds", type=int, nargs="+", default=[1, 2, 3, 4], help="even: faults")
     parser.add_argument("--per-lie", type=int, default=6, help="mutants for each lie and seed")
+    parser.add_argument("--long", action="store_true", help="judge the runs as long histories")
     arguments = parser.parse_args()
+    Run.is_long = arguments.long
     if unknown := [name for name in arguments.workloads if name not in PROMISES]:
         parser.error(f"there is no workload {unknown[0]}")
     print(_row("workload", *LIES, "all"), _row(*["---"] * (len(LIES) + 2)), sep="\n")

@@ -6,9 +6,12 @@ operation takes effect at a random time before it ends, as it does in a real sto
 
 import heapq
 from collections.abc import Mapping
+from pathlib import Path
 from random import Random
+from tempfile import TemporaryDirectory
 
 from msgspec.structs import replace
+from tests.any_size import as_long
 from tests.mutation.model import Outcome
 from tests.mutation.oracle import During, is_possible
 from tests.mutation.promises import Promise
@@ -22,6 +25,7 @@ from labrys.checkers.run.assertions import Assertions
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.clients.guarded import GuardedClient
 from labrys.control.clients.worker import ByClient
+from labrys.control.judging._large.long_run import judge_long
 from labrys.workloads import generator
 from labrys.workloads._eventual.converging import ConvergingReads
 from labrys.workloads._exposure.exposing import Exposing
@@ -43,6 +47,9 @@ _WORST_FIRST = (Verdict.INVALID, Verdict.ERROR, Verdict.UNKNOWN, Verdict.VALID)
 
 class Run:
     """A finished run. Even seeds have faults in the main phase."""
+
+    is_long = False
+    """Whether runs are judged as long histories are."""
 
     def __init__(self, promise: Promise, seed: int, lies: Mapping[int, Outcome] = {}) -> None:
         self.promise, workload = promise, promise.workload
@@ -75,7 +82,11 @@ class Run:
         results = []
         checkers = [workload.checker(self._options), *workload.also_checked(self._options)]
         asserted = [Assertions(workload.promise)] if isinstance(workload, PromiseWorkload) else []
-        for checker in (*checkers, *asserted):
+        if self.is_long:
+            with TemporaryDirectory() as folder:
+                long, others = as_long(history, Path(folder)), [*checkers[1:], *asserted]
+                results += judge_long(checkers[0], others, long, Evidence()).values()
+        for checker in () if self.is_long else (*checkers, *asserted):
             results.append(run_checker(checker, history, Evidence()))
             if results[-1].verdict is Verdict.INVALID:
                 break

@@ -9,6 +9,7 @@ from tests.mutation.lies import LIES
 from tests.mutation.model import BUILT_IN, DONE, FAILED, NOT_FOUND, UNKNOWN
 from tests.mutation.oracle import UNREPORTED, During, Exchange, is_possible
 from tests.mutation.promises import PROMISES
+from tests.mutation.runs import Run
 from tests.mutation.score import measure
 
 from labrys.checkers.op import Op
@@ -23,6 +24,13 @@ def assert_no_problem(name: str, seeds: Sequence[int], per_lie: int) -> None:
 
 @pytest.mark.parametrize("name", PROMISES)
 def test_sample_of_impossible_runs_is_convicted(name: str) -> None:
+    assert_no_problem(name, seeds=[2], per_lie=1)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("name", PROMISES)
+def test_sample_is_also_convicted_as_long_histories(name: str, monkeypatch) -> None:
+    monkeypatch.setattr(Run, "is_long", True)
     assert_no_problem(name, seeds=[2], per_lie=1)
 
 

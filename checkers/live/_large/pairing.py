@@ -62,36 +62,40 @@ def in_order(events: Iterable[tuple[Op, Pair]], make: Callable[[Op, Op | None], 
         yield make(pair.invoke, pair.completion)
 
 
-def operations_of(ops: Iterable[Op]) -> Iterator[Operation]:
-    """Yield the same as `in_order(pairs(ops), Operation)`, in a single loop for speed."""
-    open_pairs = OpenPairs()
+def operations_of(
+    ops: Iterable[Op], forgive: Callable[[], None] | None = None
+) -> Iterator[Operation]:
+    """Yield the same as `in_order(pairs(ops, forgive), Operation)`, in a single loop for speed."""
+    open_pairs = OpenPairs(forgive)
     return chain(open_pairs.ended_by(ops), open_pairs.rest())
 
 
 class OpenPairs:
-    """Pairs a history that arrives in parts."""
+    """Pairs a history that arrives in parts. See `pairs` for `forgive`."""
 
-    def __init__(self) -> None:
+    def __init__(self, forgive: Callable[[], None] | None = None) -> None:
+        self._forgive = forgive
         self._open: dict[int, Pair] = {}
         self._waiting: deque[Pair] = deque()
 
     def ended_by(self, ops: Iterable[Op]) -> Iterator[Operation]:
         """Take more events, and yield each operation once it and all earlier ones have ended."""
-        open_, waiting = self._open, self._waiting
+        open_, waiting, forgive = self._open, self._waiting, self._forgive
         invoke = OpType.INVOKE
         for op in ops:
             if type(process := op.process) is not int:
                 continue
             if op.type is invoke:
                 if process in open_:
-                    _mismatch(op, f"invokes {op.f} while busy", None)
+                    _mismatch(op, f"invokes {op.f} while busy", forgive)
+                    open_[process].is_over = True
                 open_[process] = begun = Pair(op)
                 waiting.append(begun)
-            elif (pair := open_.pop(process, None)) is None or pair.invoke.f != op.f:
-                _mismatch(op, f"completes {op.f} without having invoked it", None)
+            elif not (pair := open_.pop(process, None)) or (pair.invoke.f != op.f and not forgive):
+                _mismatch(op, f"completes {op.f} without having invoked it", forgive)
             else:
-                pair.completion = op
-                while waiting and waiting[0].completion is not None:
+                pair.completion, pair.is_over = op, True
+                while waiting and waiting[0].is_over:
                     first = waiting.popleft()
                     yield Operation(first.invoke, first.completion)
 

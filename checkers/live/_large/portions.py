@@ -33,9 +33,31 @@ def portions(
     """
     with scratch_file(folder) as file:
         spool: Spool[Op] = Spool(file, list[Op], compresses=folder is not None)
-        for places in _divided(ops, count, events_max, spool):
-            events = chain.from_iterable(map(spool.get, places))
-            history = History(events, monotonic=False, clients=clients)
+        yield from Portions(ops, count, events_max, spool, clients)
+
+
+class Portions:
+    """The same, for any number of checkers. The events are read only once."""
+
+    def __init__(
+        self,
+        ops: Iterable[Op],
+        count: int,
+        events_max: float,
+        spool: Spool[Op],
+        clients: Mapping[int, int] | None = None,
+    ) -> None:
+        self._places = _divided(ops, count, events_max, spool)
+        self._spool = spool
+        self._clients = clients
+
+    def __len__(self) -> int:
+        return len(self._places)
+
+    def __iter__(self) -> Iterator[History]:
+        for places in self._places:
+            events = chain.from_iterable(map(self._spool.get, places))
+            history = History(events, monotonic=False, clients=self._clients)
             if history.operations:
                 yield history
             del history

@@ -2,15 +2,15 @@
 
 import re
 from bisect import bisect_left
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Final
 
 import msgspec
 
 from labrys.checkers.op import Op, OpType
 
-Batches = Callable[[Callable[[bytes], bool]], Iterable[list[Op]]]
-"""Yields the events of each piece of text that a function accepts."""
+Batches = Callable[..., Iterable[Sequence[Op]]]
+"""See `Events._batches`."""
 _WORDS_MAX: Final = 10
 """To search for more words takes longer than to decode the text."""
 _AHEAD_EVENTS: Final = 20_000
@@ -75,7 +75,8 @@ def with_partners(batches: Batches, indices: Collection[int], *, skips: bool = T
         return False
 
     invoke = OpType.INVOKE
-    for batch in batches(is_wanted) if wanted else ():
+    start = rising[0] - _AHEAD_EVENTS if rising and skips else 0
+    for batch in batches(is_wanted, start=start) if wanted else ():
         for op in batch:
             if op.type is invoke:
                 running[op.process] = op

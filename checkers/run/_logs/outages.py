@@ -6,7 +6,6 @@ starts than that, the time is only known to lie between two such faults. Every d
 answer, because a wrong one would convict a correct system.
 """
 
-from bisect import bisect_left
 from collections.abc import Callable, Iterator
 from functools import cached_property
 from typing import Final, NamedTuple
@@ -22,6 +21,7 @@ from labrys.checkers.run._logs.marks import (
     simulated_time_ns,
     without_time,
 )
+from labrys.checkers.wording import ended
 
 _SLACK_NS: Final = 10**9
 """How much later than the ledger or the history says a process may start or serve."""
@@ -45,7 +45,7 @@ class Outages:
     """The outages of one run. Nothing is read until it is needed."""
 
     def __init__(self, history: History, evidence: Evidence, role_of: Callable[[str], str]) -> None:
-        self._history = history
+        self._operations = evidence._operations or (lambda: history.operations)
         self._evidence = evidence
         self._role_of = role_of
         self._marks: dict[str, _Marks] = {}
@@ -76,33 +76,26 @@ class Outages:
         nodes = [node for node in self._evidence.logs if self._role_of(node) == role]
         # One node of several may still be starting when the others serve again.
         least_ns = _BACK_WITHIN_NS if len(nodes) > 1 else 0
-
-        def until_back(begin_ns: float, end_ns: float) -> _Span:
-            return _Span(begin_ns, max(self._served_after(end_ns), end_ns + least_ns))
-
-        for planned, span in self._faults:
-            if effects_of(planned).cuts_connections or role in map(self._role_of, planned.targets):
-                yield until_back(*span)
+        away = [
+            span
+            for planned, span in self._faults
+            if effects_of(planned).cuts_connections or role in map(self._role_of, planned.targets)
+        ]
         for node in nodes:
             for life, age_ms in self._marks_of(node).ages_ms.items():
                 ended_ns = self.start_of(node, life).begin_ns + age_ms * 10**6
-                yield until_back(ended_ns - _SLACK_NS, self.start_of(node, life + 1).end_ns)
+                away.append(_Span(ended_ns - _SLACK_NS, self.start_of(node, life + 1).end_ns))
+        back_ns = self._served_after({span.end_ns for span in away})
+        return (_Span(begin, max(back_ns[end], end + least_ns)) for begin, end in away)
 
-    def _served_after(self, time_ns: float) -> float:
+    def _served_after(self, times_ns: set[float]) -> dict[float, float]:
         """Return by when the whole system was back. A read proves nothing: it may be cached."""
-        place = bisect_left(self._writes, (time_ns, 0))
-        if place < len(self._writes):
-            return self._writes[place][1] + _SLACK_NS
-        operations = self._history.operations  # only the beginning of a long run
-        return max(time_ns + _BACK_WITHIN_NS, operations[-1].invoke.time if operations else 0)
-
-    @cached_property
-    def _writes(self) -> list[tuple[float, float]]:
-        return sorted(
-            (one.invoke.time, one.completion.time)
-            for one in self._history.operations
-            if one.is_ok and one.completion is not None and one.f != "read"
-        )
+        coming, last_ns, found = sorted(times_ns, reverse=True), 0, dict[float, float]()
+        for one in self._operations():
+            last_ns = one.invoke.time
+            while coming and coming[-1] <= last_ns and one.is_ok and one.f != "read":
+                found[coming.pop()] = ended(one).time + _SLACK_NS
+        return found | {each: max(each + _BACK_WITHIN_NS, last_ns) for each in coming}
 
     @cached_property
     def _faults(self) -> list[tuple[FaultEvent, _Span]]:

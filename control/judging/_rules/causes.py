@@ -8,13 +8,13 @@ import msgspec
 from labrys.checkers import kinds
 from labrys.checkers._responses.checker import Responses
 from labrys.checkers._support.final_phases import FINAL_WRITES, REREADS
-from labrys.checkers.history import History
+from labrys.checkers.op import Op
 from labrys.checkers.run import evidence as _evidence
 from labrys.checkers.run import liveness as _liveness
 from labrys.checkers.run.assertions import Assertions
 from labrys.checkers.run.coverage import FaultCoverage
 from labrys.checkers.run.damage import damage_hint
-from labrys.checkers.run.errors import UnhandledErrors, _example, error_code
+from labrys.checkers.run.errors import UnhandledErrors, _example
 from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.run.power import power_hint
 from labrys.checkers.run.stats import Stats
@@ -22,6 +22,7 @@ from labrys.checkers.text import counted
 from labrys.checkers.verdict import HINTS, NOTHING_SUCCEEDED, Finding, Verdict
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.judging._rules.facts import Facts, Results
+from labrys.control.judging._rules.overview import Overview
 
 
 def complete_evidence(results: Results, facts: Facts) -> Results:
@@ -62,7 +63,7 @@ def name_unproven_losses(results: Results, facts: Facts) -> Results:
 
     def named(finding: Finding) -> Finding:
         # A final write is read right away, so even a store that is only slow may not show it.
-        is_final_write = facts.history.phases.of(finding.moment or 0) in (FINAL_WRITES, REREADS)
+        is_final_write = facts.overview.phases.of(finding.moment or 0) in (FINAL_WRITES, REREADS)
         is_proven = not is_final_write and _evidence.was_read_again(evidence, finding.key)
         if finding.kind == kinds.LOST and not is_proven:
             return _as_missing(finding, "Lost", "Missing")
@@ -87,7 +88,7 @@ def hint_at_failed_operations(results: Results, facts: Facts) -> Results:
     stats = results.get(Stats.name)
     if stats is None or not (always_failed := stats.data.get("always_failed")):
         return results
-    hint = _most_frequent_error(facts.history, always_failed) or HINTS[NOTHING_SUCCEEDED]
+    hint = _most_frequent_error(facts.overview, always_failed) or HINTS[NOTHING_SUCCEEDED]
     logs = results.get(LogPatterns.name)
     if logs is not None and (survived := logs.data.get("survived")):
         most = survived[0]
@@ -103,13 +104,15 @@ def hint_at_failed_operations(results: Results, facts: Facts) -> Results:
     }
 
 
-def _most_frequent_error(history: History, functions: Collection[str]) -> str | None:
+def _most_frequent_error(overview: Overview, functions: Collection[str]) -> str | None:
     """Return that error of these operations, with the words of its first occurrence."""
-    ends = [one.completion for one in history.operations if one.f in functions]
-    errors = [end for end in ends if end is not None and end.error is not None]
-    for code, count in Counter(map(error_code, errors)).most_common(1):
-        first = next(end for end in errors if error_code(end) == code)
-        words = " ".join(_example(first).split())
+    counts, firsts = Counter[str](), dict[str, Op]()
+    for (f, code), (count, first) in overview.errors.items():
+        if f in functions:
+            counts[code] += count
+            firsts.setdefault(code, first)
+    for code, count in counts.most_common(1):
+        words = " ".join(_example(firsts[code]).split())
         return f"the most frequent error, {counted(count, 'time')}, was {code}{words}"
     return None
 

@@ -19,6 +19,7 @@ from labrys.checkers._promises.promise import Kind, Promise
 from labrys.checkers._support.final_phases import EXPIRY
 from labrys.checkers.checker import Checker, run_checker
 from labrys.checkers.history import FINAL, FOREVER, MAIN, History, Operation
+from labrys.checkers.live._large.search import of_keys
 from labrys.checkers.run import evidence as _evidence
 from labrys.checkers.run import liveness as _liveness
 from labrys.checkers.run.assertions import Assertions
@@ -57,7 +58,7 @@ def excuse_expiry(results: Results, facts: Facts) -> Results:
     if facts.lifetimes is None or not failed:
         return results
     history = facts.whole_history()
-    lifetimes, doubtful = facts.lifetimes(history), facts.doubtful or {}
+    lifetimes, doubtful = facts.lifetimes, facts.doubtful or {}
     expired = {**(facts.expired or {}), **doubtful}
     is_kept = lifetimes.aging is not None and not lifetimes.aging.has_expired
     goes_by_age = facts.expired is None or not (lifetimes.needs_control or is_kept)
@@ -107,17 +108,21 @@ def excuse_expiry(results: Results, facts: Facts) -> Results:
 def add_ages(results: Results, facts: Facts) -> Results:
     """Say how old the object of a finding was, if the times of the history hide that."""
     invalid = [name for name, one in results.items() if one.verdict is Verdict.INVALID]
-    if facts.lifetimes is None or not invalid:
+    if (lifetimes := facts.lifetimes) is None or lifetimes.is_stated or not invalid:
         return results
-    history = facts.history
-    lifetimes, by_key = facts.lifetimes(history), history.operations_by_key()
-    times_ns = {op.index: op.time for op in history.ops}
+    keys, born_ns = (
+        {one.key for name in invalid for one in results[name].findings},
+        dict[str | None, int](),
+    )
+    for op in of_keys(facts.events._batches, keys - {None}):
+        born_ns.setdefault(op.key, op.time)
+    times_ns = {op.index: op.time for op in facts.named.ops}
 
     def with_age(finding: Finding) -> Finding:
-        if finding.key is None or finding.key not in by_key or finding.moment not in times_ns:
+        if finding.key is None or finding.key not in born_ns or finding.moment not in times_ns:
             return finding
-        life = by_key[finding.key][0].invoke.time, times_ns[finding.moment]
-        if lifetimes.is_stated or not lifetimes.overlaps_age(*life):
+        life = born_ns[finding.key], times_ns[finding.moment]
+        if not lifetimes.overlaps_age(*life):
             return finding
         age = duration_text(lifetimes.between_ns(*life) / 1e9)
         first, newline, rest = finding.message.partition("\n")

@@ -7,9 +7,11 @@ import msgspec
 from labrys.checkers._promises.promise import Promise
 from labrys.checkers.checker import Checker, DataChecker, Evidence
 from labrys.checkers.history import History
+from labrys.checkers.live._large.events import Events
 from labrys.checkers.run._facts.losses import PowerLoss
 from labrys.checkers.verdict import CheckResult
 from labrys.control.judging._rules.lifetimes import Lifetimes
+from labrys.control.judging._rules.overview import Overview
 from labrys.control.judging.in_force import LineTime
 from labrys.control.spec.spec import Spec
 
@@ -21,9 +23,12 @@ class Facts(msgspec.Struct, frozen=True):
     """The facts of one run."""
 
     spec: Spec
-    history: History
-    """For a long run, only the operations that findings name."""
+    events: Events
+    """For a rule that needs more than the overview. A long run reads its file for each use."""
+    overview: Overview
     evidence: Evidence
+    named: History = History(())
+    """The operations that violations name, and each node's last success. Only for explanations."""
     of_history: Sequence[str] = ()
     """The names of the checkers that judge the clients' data."""
     main: str | None = None
@@ -35,9 +40,9 @@ class Facts(msgspec.Struct, frozen=True):
     line_time: LineTime = lambda node, line: None
     checkers: Sequence[Checker] = ()
     whole_history: Callable[[], History] = lambda: History(())
-    """Returns the complete history, even for a long run."""
-    lifetimes: Callable[[History], Lifetimes] | None = None
-    """Returns the ages of the objects in the complete history; None if no data may expire."""
+    """Returns the complete history. That of a long run takes much memory."""
+    lifetimes: Lifetimes | None = None
+    """The ages of the objects; None if no data may expire."""
     expired: Mapping[str | None, int] | None = {}
     doubtful: Mapping[str | None, int] | None = {}
     """For both, see `Recorded`."""

@@ -12,10 +12,10 @@ from itertools import accumulate
 from typing import Final
 
 from labrys.checkers.fault import FaultEvent, FaultStage
-from labrys.checkers.history import FINAL, FOREVER, History, Operation
+from labrys.checkers.history import FINAL, FOREVER, History, Operation, Phases
 from labrys.checkers.op import NEMESIS, Op
 from labrys.checkers.wording import ended
-from labrys.control.judging._rules.remarks import remarks_in
+from labrys.control.judging._rules.remarks import Remark
 from labrys.control.nemesis._routine.age import Age
 from labrys.control.nemesis.process.kill import Kill
 from labrys.control.spec._scenario.scenario import Scenario
@@ -84,17 +84,22 @@ def long_outages(faults: Iterable[FaultEvent]) -> list[tuple[int, int]]:
 class Lifetimes:
     """The ages of objects in one run. Its methods take times of the history."""
 
-    def __init__(self, scenario: Scenario, faults: Sequence[FaultEvent], history: History) -> None:
+    def __init__(
+        self,
+        scenario: Scenario,
+        faults: Sequence[FaultEvent],
+        phases: Phases,
+        remarks: Sequence[tuple[int, Remark]],
+    ) -> None:
         self._stated_s = _stated_s(scenario)
         self.is_stated = self._stated_s is not None
         self.needs_control = scenario.backend.is_simulated and not self.is_stated
         self._has_long_outage = bool(long_outages(faults))
-        self._final_ns = history.phases.began_ns.get(FINAL, FOREVER)
+        self._final_ns = phases.began_ns.get(FINAL, FOREVER)
         seen = (event.observed.get("clocks") for event in faults if event.kind == Age.kind)
         passages = [facts for facts in seen if isinstance(facts, dict) and facts.get("hops")]
         aged = [(at_ns, length_ns) for facts in passages for at_ns, length_ns in facts["hops"]]
         # A remark follows its skip, and the next operation may begin at the same time.
-        remarks = [*remarks_in(history.ops)]
         waited = [(at_ns - 1, each.skipped_ns) for at_ns, each in remarks]
         self.aging = next((each.aging for _, each in remarks if each.aging), None)
         """What a wait on real nodes has shown."""

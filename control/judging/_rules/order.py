@@ -4,9 +4,14 @@ Runs and tests with the fixture `cluster` use the same two lists. A rule whose c
 leaves the results as they are.
 """
 
+from collections.abc import Iterator, Mapping
 from typing import Final
 
+from msgspec.structs import replace
+
 from labrys.checkers._support.ranking import in_ranked_order
+from labrys.checkers.kinds import NOT_RECOVERED
+from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.judging._rules import (
     causes,
     coverage,
@@ -22,7 +27,7 @@ from labrys.control.judging._rules import (
 from labrys.control.judging._rules.facts import Facts, Results, Rule
 from labrys.control.judging._rules.finding_evidence import with_evidence
 from labrys.control.judging.in_force import with_faults
-from labrys.control.judging.when_lost import with_time_of_loss
+from labrys.control.judging.when_lost import moments_of_loss, with_time_of_loss
 
 
 def _rank_findings(results: Results, facts: Facts) -> Results:
@@ -31,16 +36,16 @@ def _rank_findings(results: Results, facts: Facts) -> Results:
 
 def _add_evidence(results: Results, facts: Facts) -> Results:
     faults, logs = facts.evidence.faults, facts.evidence.logs
-    return with_evidence(results, facts.history, faults, logs, facts.losses, facts.line_time)
+    return with_evidence(results, facts.named, faults, logs, facts.losses, facts.line_time)
 
 
 def _add_active_faults(results: Results, facts: Facts) -> Results:
     lost_files = {loss.fault for loss in facts.losses}
-    return with_faults(results, facts.history, facts.evidence.faults, facts.line_time, lost_files)
+    return with_faults(results, facts.named, facts.evidence.faults, facts.line_time, lost_files)
 
 
 def _add_time_of_loss(results: Results, facts: Facts) -> Results:
-    return with_time_of_loss(results, facts.history, facts.evidence.faults)
+    return with_time_of_loss(results, facts.named, facts.evidence.faults)
 
 
 VERDICT_RULES: Final[tuple[Rule, ...]] = (
@@ -82,6 +87,19 @@ EXPLANATIONS: Final[tuple[Rule, ...]] = (
 
 def amended(results: Results, facts: Facts) -> Results:
     """Return the results after all rules."""
-    for rule in (*VERDICT_RULES, *EXPLANATIONS):
+    for rule in VERDICT_RULES:
+        results = rule(results, facts)
+    indices = [*named_by(results)]
+    if any(one.kind == NOT_RECOVERED for each in results.values() for one in each.findings):
+        indices += facts.overview.last_successes.values()
+    facts = replace(facts, named=facts.events.named(indices))
+    for rule in EXPLANATIONS:
         results = rule(results, facts)
     return results
+
+
+def named_by(results: Mapping[str, CheckResult]) -> Iterator[int]:
+    """Yield the events that violations name."""
+    for result in (each for each in results.values() if each.verdict is Verdict.INVALID):
+        named = (index for one in result.findings for index in (*one.ops, one.moment))
+        yield from (each for each in (*moments_of_loss(result.data), *named) if type(each) is int)

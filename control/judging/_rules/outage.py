@@ -35,9 +35,10 @@ def excuse_loss_after_test(results: Results, facts: Facts) -> Results:
     """If the only violations are losses, judge the history only up to the end of the test."""
     if not facts.is_scripted or facts.main is None or facts.main_checker is None:
         return results
-    found, ops = results[facts.main], facts.history.ops
+    found = results[facts.main]
+    ops = facts.whole_history().ops if found.verdict is Verdict.INVALID else ()
     ends = (n for n, op in enumerate(ops) if op.f == ENDED_IN_OUTAGE and op.process == NEMESIS)
-    if found.verdict is not Verdict.INVALID or (end := next(ends, None)) is None:
+    if (end := next(ends, None)) is None:
         return results
     if any(finding.kind not in (kinds.LOST, kinds.MISSING) for finding in found.findings):
         return results

@@ -2,6 +2,7 @@
 
 from msgspec.structs import replace
 
+from labrys.checkers.history import History
 from labrys.checkers.run._preload import NAME, PreloadChecker, preloaded_in
 from labrys.checkers.verdict import Cause, Verdict
 from labrys.control.judging._rules.expiry import _HINT
@@ -12,11 +13,11 @@ def excuse_expiry(results: Results, facts: Facts) -> Results:
     """Accept their loss after a stated lifetime, and ask for one if much time has passed."""
     if not facts.spec.preload or facts.lifetimes is None:
         return results
-    loaded, lifetimes = preloaded_in(results), facts.lifetimes(facts.history)
+    loaded, lifetimes = preloaded_in(results), facts.lifetimes
     are_gone = {one.found for one in loaded.mismatches} == {None}
     if not (are_gone and lifetimes.is_too_old(loaded.began_ns, loaded.read_ns or 0)):
         return results
-    result = PreloadChecker(replace(loaded, mismatches=())).check(facts.history, facts.evidence)
+    result = PreloadChecker(replace(loaded, mismatches=())).check(History(()), facts.evidence)
     if result.verdict is Verdict.VALID and lifetimes.is_stated:
         result = replace(result, summary="not checked: the writes were older than keeps_data_s")
     elif result.verdict is Verdict.VALID:

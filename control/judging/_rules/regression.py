@@ -19,8 +19,7 @@ def accept_regression(results: Results, facts: Facts) -> Results:
     is_regression = facts.spec.regression and not facts.is_scripted
     if not is_regression:
         return results
-    played = sum(moves.number_of(op) is not None for op in facts.history.ops)
-    return as_regression(results, facts.spec, played)
+    return as_regression(results, facts.spec, facts.overview.moves_played)
 
 
 def require_places(results: Results, facts: Facts) -> Results:

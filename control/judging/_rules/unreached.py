@@ -1,6 +1,6 @@
 """Does not call a run valid if the tested code ran in the clients, where no fault reaches it."""
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterable, Iterator
 from typing import Final
 
 from labrys.checkers._promises.promise import Kind
@@ -8,9 +8,7 @@ from labrys.checkers._support.fault_effects import ENDED_BY, effects_of
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.run._logs.marks import NO_CONTACT
 from labrys.checkers.run.coverage import FaultCoverage
-from labrys.checkers.run.errors import was_answered
 from labrys.checkers.verdict import Cause, CheckResult, Verdict
-from labrys.checkers.wording import ended
 from labrys.control.judging._rules.facts import Facts, Results
 
 _OPERATIONS_MIN: Final = 3
@@ -29,8 +27,7 @@ def require_reach(results: Results, facts: Facts) -> Results:
     has_background = promise is not None and promise.of_kind(Kind.EVENTUALLY)
     if coverage is None or not facts.spec.fault_kinds or has_background:
         return results
-    operations = facts.history.operations
-    if not operations or not all(map(was_answered, operations)):
+    if not facts.overview.count or facts.overview.unanswered_count:
         return results
     if (reason := next(_reasons(facts), None)) is None:
         return results
@@ -44,21 +41,18 @@ def require_reach(results: Results, facts: Facts) -> Results:
 def _reasons(facts: Facts) -> Iterator[str]:
     if any(NO_CONTACT in line for log in facts.evidence.logs.values() for line in log[-3:]):
         yield "no client contacted a node"
-    for from_ns, until_ns in _times_without_nodes(facts):
-        done = [
-            one
-            for one in facts.history.operations
-            if one.is_ok and from_ns < one.invoke.time and ended(one).time < until_ns
-        ]
-        if len(done) >= _OPERATIONS_MIN:
-            yield f"{len(done)} operations succeeded while all nodes were down"
+    for count in facts.overview.successes_within.values():
+        if count >= _OPERATIONS_MIN:
+            yield f"{count} operations succeeded while all nodes were down"
 
 
-def _times_without_nodes(facts: Facts) -> Iterator[tuple[int, int]]:
+def times_without_nodes(
+    nodes: Collection[str], faults: Iterable[FaultEvent]
+) -> Iterator[tuple[int, int]]:
     """Yield the first half of each fault that stopped all nodes. In the second they may start."""
-    nodes, began_ns = {*facts.spec.node_names}, dict[int, int]()
-    for event in facts.evidence.faults:
-        is_total = effects_of(event).halts_node and event.bit and nodes <= {*event.targets}
+    began_ns = dict[int, int]()
+    for event in faults:
+        is_total = effects_of(event).halts_node and event.bit and {*nodes} <= {*event.targets}
         is_down = all(_shows_halt(event.observed.get(node)) for node in nodes)
         if event.stage is FaultStage.EVIDENCE and is_total and is_down:
             began_ns.setdefault(event.id, event.time)

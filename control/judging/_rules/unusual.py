@@ -1,10 +1,14 @@
 """Names the setting for a violation that may be intended: an unusual operation or a stale read."""
 
+from collections.abc import Callable
+from itertools import takewhile
+from typing import Final
+
 import msgspec
 
 from labrys.checkers.kinds import STALE
-from labrys.checkers.op import Op
-from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.op import Op, OpType
+from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.judging._rules.facts import Facts, Results
 from labrys.control.systems._programs.run_code import stand_ins
 from labrys.control.systems.file_names import is_file
@@ -13,6 +17,8 @@ from labrys.workloads._exposure.unusual import TEXTS
 from labrys.workloads.read_write import READ_WRITE
 from labrys.workloads.register import REGISTER, Values
 from labrys.workloads.registry import WORKLOADS
+
+_AROUND_EVENTS: Final = 20_000
 
 
 def hint_at_unusual_operations(results: Results, facts: Facts) -> Results:
@@ -25,19 +31,16 @@ def hint_at_unusual_operations(results: Results, facts: Facts) -> Results:
     invalid = {name: each for name, each in results.items() if each.verdict is Verdict.INVALID}
     if not invalid or spec.workload_options.get("values") == Values.SMALL:
         return results
-    invokes = [operation.invoke for operation in facts.history.operations]
-    with_text = {op.key for op in invokes if _writes_text(op)}
-    with_unusual = with_text | {op.key for op in invokes if _is_unusual(op)}
-    swaps = {op.index for op in invokes if op.f == "cas" and spec.workload == READ_WRITE.name}
+    swaps = {one.call for one in facts.named if one.f == "cas" and spec.workload == READ_WRITE.name}
     hinted = {}
     for name, result in invalid.items():
         keys = {finding.key for finding in result.findings}
         if keys and all(swaps.intersection(finding.ops) for finding in result.findings):
             advice = "if the system's cas need not be atomic, add --option cas=false"
             hinted[name] = _with_advice(result, advice)
-        if not keys or not keys <= with_unusual:
+        if not keys or not _each_has(result, facts, lambda op: _writes_text(op) or _is_unusual(op)):
             continue
-        if keys <= with_text:
+        if _each_has(result, facts, _writes_text):
             advice = "if the system need not store every string unchanged, add --option texts=false"
         else:
             advice = (
@@ -46,6 +49,20 @@ def hint_at_unusual_operations(results: Results, facts: Facts) -> Results:
             )
         hinted[name] = _with_advice(result, advice)
     return results | hinted
+
+
+def _each_has(result: CheckResult, facts: Facts, is_wanted: Callable[[Op], bool]) -> bool:
+    """Whether the key of each finding has such an invocation, not too far from the finding."""
+
+    def has(finding: Finding) -> bool:
+        start = min(finding.ops, default=0) - _AROUND_EVENTS
+        end = max(finding.ops, default=0) + _AROUND_EVENTS
+        near = takewhile(lambda op: op.index <= end, facts.events._since(start))
+        return any(
+            op.key == finding.key and op.type is OpType.INVOKE and is_wanted(op) for op in near
+        )
+
+    return all(map(has, {each.key: each for each in result.findings}.values()))
 
 
 def _stale_advice(result: CheckResult, facts: Facts) -> str | None:

@@ -22,7 +22,6 @@ from labrys.control.judging._rules.remarks import (
     Ending,
     Wait,
     duration_text,
-    remarks_in,
 )
 
 WAITS: Final = "waits"
@@ -89,7 +88,7 @@ def add_notes(results: Results, facts: Facts) -> Results:
         data = {str(what): round(seconds) for what, seconds in slow.items()}
         hint = f"if that is too slow, state the limit with {names}"
         amended[WAITS] = CheckResult(Verdict.VALID, says, hint, data={"took_s": data})
-    for _, remark in remarks_in(facts.history.ops):
+    for _, remark in facts.overview.remarks:
         if remark.creations is not None:
             amended[CREATIONS] = _account(remark.creations)
     return amended
@@ -97,14 +96,14 @@ def add_notes(results: Results, facts: Facts) -> Results:
 
 def _waits(facts: Facts) -> dict[Awaited, Wait]:
     """Return, for each thing, the wait that was in vain, or else the longest one."""
-    waits = [remark.wait for _, remark in remarks_in(facts.history.ops) if remark.wait]
+    waits = [remark.wait for _, remark in facts.overview.remarks if remark.wait]
     waits.sort(key=lambda wait: (wait.ending is not Ending.IN_TIME, wait.waited_s))
     return {wait.awaited: wait for wait in waits}
 
 
 def _recovery_s(results: Results, facts: Facts) -> float | None:
     """Return how long the simulated system took to recover, if it needed time after the heal."""
-    healed_ns = facts.history.phases.began_ns.get(HEAL)
+    healed_ns = facts.overview.phases.began_ns.get(HEAL)
     if (
         healed_ns is None
         or not _is_simulated(facts)
@@ -112,17 +111,12 @@ def _recovery_s(results: Results, facts: Facts) -> float | None:
     ):
         return None
     undone_ns = max((event.time for event in facts.evidence.faults), default=healed_ns)
-    served = [
-        one.invoke.time
-        for one in facts.history.operations
-        if (facts.promise.is_answer(one.completion) if facts.promise else one.is_ok)
-    ]
-    if DEAD not in facts.history.phases.began_ns:  # otherwise only the writes may have failed
-        undone_ns = max([undone_ns, *(time_ns for time_ns in served if time_ns < healed_ns)])
+    if DEAD not in facts.overview.phases.began_ns:  # otherwise only the writes may have failed
+        undone_ns = max(undone_ns, facts.overview.served_before_heal_ns)
     before_s = max(0, healed_ns - undone_ns) / 1e9
     if wait := _waits(facts).get(Awaited.RECOVERY):
         return before_s + wait.waited_s if wait.ending is Ending.IN_TIME else None
-    after_s = (next((each for each in served if each >= healed_ns), 0) - healed_ns) / 1e9
+    after_s = (facts.overview.served_after_heal_ns - healed_ns) / 1e9
     return before_s + after_s if after_s >= _AT_ONCE_S else None
 
 

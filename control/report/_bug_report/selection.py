@@ -3,6 +3,7 @@
 import math
 from collections import deque
 from collections.abc import Iterable, Iterator
+from itertools import takewhile
 from typing import Any, Final, NamedTuple
 
 import msgspec
@@ -11,7 +12,8 @@ from labrys.checkers import kinds
 from labrys.checkers._support.ranking import convicts, ranked_findings
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import Operation
-from labrys.checkers.op import NEMESIS, Op, OpType
+from labrys.checkers.live._large import events, pairing, search
+from labrys.checkers.op import NEMESIS, Op
 from labrys.checkers.run import _preload
 from labrys.checkers.run._logs.marks import LOG_TICK_NS
 from labrys.checkers.verdict import Finding, Verdict
@@ -64,14 +66,8 @@ def distinct_findings(results: Results) -> list[tuple[str, Finding]]:
 
 
 def operations_of(run: RunFiles) -> Iterator[Operation]:
-    """Yield the operations as they end. Unlike a `History`, this tolerates missing events."""
-    running: dict[int | str, Op] = {}
-    for op in run.ops:
-        if op.is_client and op.type is OpType.INVOKE:
-            running[op.process] = op
-        elif op.process in running:
-            yield Operation(running.pop(op.process), op)
-    yield from (Operation(op, None) for op in running.values())
+    """Yield the operations in order. Unlike a `History`, this tolerates missing events."""
+    return pairing.operations_of(run.ops, forgive=lambda: None)
 
 
 def last_event(operation: Operation) -> Op:
@@ -98,8 +94,8 @@ def events_of(finding: Finding) -> set[int]:
 
 def select(run: RunFiles, finding: Finding) -> Selection:
     """Return all operations of a small test, and otherwise the last ones on the finding's keys."""
-    events = events_of(finding)
-    proof = [each for each in operations_of(run) if events & {each.call, last_event(each).index}]
+    named = search.with_partners(events.events_of(run.ops)._batches, events_of(finding))
+    proof = [*pairing.operations_of(named, forgive=lambda: None)]
     until_ns: float = max((last_event(each).time for each in proof), default=math.inf)
     if not proof or (len(proof) == 1 and finding.kind in (kinds.LOST, kinds.MISSING)):
         until_ns = _logged_ns(run, finding)
@@ -110,8 +106,8 @@ def select(run: RunFiles, finding: Finding) -> Selection:
     related: deque[Operation] = deque(maxlen=_OPERATIONS_MAX)
     first: dict[str | None, Operation] = {}  # It may have created the object.
     count = 0
-    for each in operations_of(run):
-        if each.invoke.time < until_ns and not each.is_fail and each.call not in calls:
+    for each in takewhile(lambda each: each.invoke.time < until_ns, operations_of(run)):
+        if not each.is_fail and each.call not in calls:
             count += 1
             others.append(each)
             if each.key in keys and each.f != "read":

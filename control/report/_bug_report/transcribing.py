@@ -8,7 +8,7 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from labrys.checkers.live.long_history import LongHistory
+from labrys.checkers.live._large.events import events_of
 from labrys.checkers.run import _preload
 from labrys.control._secrets.masking import masked_json
 from labrys.control._secrets.requests import Secrets
@@ -38,7 +38,10 @@ def write_transcript(run_dir: Path, notes: Transcript, traffic: Traffic) -> dict
     Returns the labels of the values that only the transcript has shown to be credentials.
     """
     exchanges = traffic.exchanges()
-    run = read_run(run_dir, with_logs=False) if exchanges else RunFiles(run_dir)
+    run = RunFiles(run_dir)
+    if exchanges:  # Those of a long run reach back only a few seconds.
+        run = read_run(run_dir, with_logs=False)
+        run = replace(run, ops=events_of(run.ops)._recent(exchanges[0].sent_ns))
     wanted, sent = _of_findings(run, notes, exchanges)
     wanted = {call: without_probes(its, traffic.of_set_up) for call, its in wanted.items()}
     secrets, set_up = Secrets(sent), needed_for_set_up(traffic.of_set_up)
@@ -71,8 +74,7 @@ def _of_findings(
     run: RunFiles, notes: Transcript, exchanges: list[Exchange]
 ) -> tuple[dict[int, list[Exchange]], set[str]]:
     """Return the exchanges of the operations behind the findings, and the data that those send."""
-    count = 1 if isinstance(run.ops, LongHistory) else _FINDINGS_MAX  # Each one reads it again.
-    findings = distinct_findings(run.results)[:count]
+    findings = distinct_findings(run.results)[:_FINDINGS_MAX]
     calls = {each.call: each for _, finding in findings for each in select(run, finding).operations}
     found = by_operation(exchanges, operations_of(run), notes.nodes)
     return {call: found[call] for call in sorted(calls) if found.get(call)}, sent_by(calls.values())

@@ -13,9 +13,8 @@ from typing import Final
 import msgspec
 
 from labrys.checkers._support.ranking import ranked_findings
-from labrys.checkers.history import Phases
+from labrys.checkers.live._large.events import Events, events_of
 from labrys.checkers.live.long_history import LongHistory
-from labrys.checkers.op import Op
 from labrys.checkers.run._facts.notes import Note, notes_of
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import WORST_FIRST, CheckResult, Finding, Verdict
@@ -74,7 +73,8 @@ def report_data(
     run = msgspec.structs.replace(run, results=results)
     notices = list(run.notices)
     lives = fault_lives(run.faults, results.nodes)
-    end = _end(run)
+    events = events_of(run.ops)
+    end = _end(run, events)
     totals = Totals(end, [life.undone for life in lives if life.undone is not None])
     timeline, stride = _timeline(run, lives, totals)
     drawn = timeline.operations
@@ -83,7 +83,7 @@ def report_data(
             f"history.jsonl: {timeline.unmatched} events have no matching invocation or "
             "completion, so the timeline may be incomplete"
         )
-    if isinstance(run.ops, LongHistory) and (broken := run.ops.broken):
+    if broken := events.broken:
         line, error = next(iter(broken.items()))
         notices.append(broken_lines("history.jsonl", len(broken), f"line {line}: {error}"))
     concurrency = _concurrency(run, drawn)
@@ -130,7 +130,7 @@ def report_data(
     clearest = _clearest(run, told) if results.verdict is Verdict.INVALID else None
     deciding = _deciding(results, clearest)
     findings = () if deciding is None else deciding.findings
-    phases = _phases(run.ops)
+    phases = _phases(events)
     return ReportData(
         version=VERSION,
         title=name,
@@ -211,19 +211,15 @@ def _start(
 
 def _timeline(run: RunFiles, faults: Sequence[FaultData], totals: Totals) -> tuple[Timeline, int]:
     """Return the operations that are drawn, one in how many, and let `totals` see all of them."""
-    if not isinstance(run.ops, LongHistory):
-        timeline = Timeline(run.ops)
-        if len(timeline.operations) <= thinning.OPS_WHOLE_MAX:
-            for batch in batches(timeline.operations):
-                totals._add(batch)
-            return timeline, 1
-    events: Iterable[Op] = run.ops
     sampled_max = thinning.OPS_SAMPLED
     if isinstance(run.ops, LongHistory):
-        events = chain.from_iterable(run.ops._batches())
-        part = min(1.0, thinning.SAMPLED_BYTES / run.ops.memory_bytes)
+        part = min(1.0, thinning.SAMPLED_BYTES / max(1, run.ops.memory_bytes))
         sampled_max = max(1, min(sampled_max, int(part * len(run.ops) / 2)))
-    operations = Pairing(events)
+    elif len((timeline := Timeline(run.ops)).operations) <= thinning.OPS_WHOLE_MAX:
+        for batch in batches(timeline.operations):
+            totals._add(batch)
+        return timeline, 1
+    operations = Pairing(chain.from_iterable(events_of(run.ops)._batches()))
     stride = max(1, len(run.ops) // 2 // sampled_max)
     held = thinning._in_one_pass(operations._pairs(), run.results.checkers, faults, totals, stride)
     timeline = Timeline([op for operation in held.operations for op in operation.events])
@@ -231,14 +227,9 @@ def _timeline(run: RunFiles, faults: Sequence[FaultData], totals: Totals) -> tup
     return timeline, held.stride
 
 
-def _end(run: RunFiles) -> int:
+def _end(run: RunFiles, events: Events) -> int:
     """Return the last moment of a run in microseconds."""
-    last_ns = (
-        run.ops.end_ns
-        if isinstance(run.ops, LongHistory)
-        else max((op.time for op in run.ops), default=0)
-    )
-    moments = [last_ns, *(event.time for event in run.faults), *_named_lines(run)]
+    moments = [events.end_ns, *(event.time for event in run.faults), *_named_lines(run)]
     return max(0, *moments) // 1000  # histories of others may tell no times: they are all -1 then
 
 
@@ -371,9 +362,8 @@ def _moment(run: RunFiles, log_line: tuple[int, int] | None) -> tuple[int, int] 
     return None if at_ns is None else (at_ns // 1000, at_ns // 1000)
 
 
-def _phases(ops: Sequence[Op] | LongHistory) -> list[Phase]:
-    phases = ops.phases if isinstance(ops, LongHistory) else Phases(ops)
-    marks = [Phase(name=str(op.value), start=op.time // 1000) for op in phases.marks]
+def _phases(events: Events) -> list[Phase]:
+    marks = [Phase(name=str(op.value), start=op.time // 1000) for op in events.phases.marks]
     return [Phase(name=_SET_UP, start=0), *marks] if marks and marks[0].start > 0 else marks
 
 

@@ -4,15 +4,15 @@ Checkers refuse a history that cannot have happened. A page must show it all the
 in here forgives: an invocation that is overtaken by the next one of its process stays open.
 """
 
-from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers import history
 from labrys.checkers._promises.promise import call_text, is_result
 from labrys.checkers.history import RETURNED
-from labrys.checkers.live._large.pairing import Pair
+from labrys.checkers.live._large.pairing import operations_of
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.assertions import is_failed_assert
 from labrys.checkers.run.errors import _is_answer, error_code
@@ -132,26 +132,9 @@ class Pairing:
     def __iter__(self) -> Iterator[Operation]:
         return (Operation(pair.invoke, pair.completion) for pair in self._pairs())
 
-    def _pairs(self) -> Iterator[Pair]:
-        """One plain loop, because every event of a long run passes through it."""
+    def _pairs(self) -> Iterator[history.Operation]:
         self.unmatched = 0
-        open_: dict[int, Pair] = {}
-        waiting: deque[Pair] = deque()
-        invoke = OpType.INVOKE
-        for op in self._ops:
-            if not isinstance(process := op.process, int):
-                continue
-            pair = open_.pop(process, None)
-            if op.type is invoke:
-                if pair is not None:
-                    self.unmatched += 1
-                    pair.is_over = True
-                open_[process] = pair = Pair(op)
-                waiting.append(pair)
-            elif pair is None:
-                self.unmatched += 1
-            else:
-                pair.completion, pair.is_over = op, True
-                while waiting and waiting[0].is_over:
-                    yield waiting.popleft()
-        yield from waiting
+        return operations_of(self._ops, self._forgive)
+
+    def _forgive(self) -> None:
+        self.unmatched += 1

@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterable
 from typing import Final, NamedTuple
 
 from labrys.checkers._promises.promise import call_text
-from labrys.checkers.history import FINAL, History
-from labrys.checkers.live.long_history import LongHistory, _events_from, paired
+from labrys.checkers.history import FINAL
+from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run._facts.hangs import Hang, find_hang, is_response, may_have_hang
 from labrys.checkers.text import counted
@@ -41,17 +41,13 @@ class Observed(NamedTuple):
     is_stopped: Callable[[], bool] = bool
 
 
-def find_deadlock(
-    scenario: Scenario, history: History | LongHistory, cluster: Observed
-) -> dict[str, str]:
+def find_deadlock(scenario: Scenario, history: LongHistory, cluster: Observed) -> dict[str, str]:
     """Return what is wrong with each deadlocked node. Call it after the last recorded operation."""
     workload = scenario.workload
-    if isinstance(history, LongHistory):
-        final = next((mark.index for mark in history.phases.marks if mark.value == FINAL), 0)
-        if not may_have_hang(_events_from(history, final), scenario.declared.promise):
-            return {}
+    if not may_have_hang(history._since_phase(FINAL), scenario.declared.promise):
+        return {}
     hang = find_hang(
-        ((each, history.phases.of(each.call)) for each in paired(history.ops)),
+        ((each, history.phases.of(each.call)) for each in history.operations()),
         workload.has_no_effect,
         scenario.declared.promise,
         never_blocks=WORKLOADS.get(workload.name) is workload and workload.name not in _MAY_BLOCK,

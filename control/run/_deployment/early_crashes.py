@@ -7,7 +7,6 @@ from collections.abc import Callable
 from typing import Final
 
 from labrys.checkers.checker import Evidence
-from labrys.checkers.history import History
 from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.verdict import Verdict
@@ -26,7 +25,7 @@ class EarlyCrashes:
         self,
         deployment: Deployment,
         directory: RunDirectory,
-        recorded: Callable[[], History | LongHistory],
+        recorded: Callable[[], LongHistory],
     ) -> None:
         self._deployment = deployment
         self._directory = directory
@@ -47,11 +46,12 @@ class EarlyCrashes:
         self._due_restarts = restarts + 1 + restarts // _LOOKS_PER_DOUBLING
         if scenario.spec.no_invariants or not (logs := stage._logs_so_far()):
             return None
-        if not isinstance(history := self._recorded(), History):
-            return None
+        history = self._recorded()
         own = (each for each in scenario.system.checkers() if isinstance(each, LogPatterns))
         faults = read_ledger(self._directory.ledger)
-        evidence = Evidence(faults, logs=logs, _started_at=stage.started_at)
-        result = next(own, LogPatterns()).check(history, evidence)
+        evidence = Evidence(
+            faults, logs=logs, _started_at=stage.started_at, _operations=history.operations
+        )
+        result = next(own, LogPatterns()).check(history.beginning(), evidence)
         self.has_found = result.verdict is Verdict.INVALID
         return result.findings[0].message.partition("\n")[0] if self.has_found else None

@@ -17,6 +17,8 @@ from labrys.workloads.keyed_workload import FINAL_RETRY_S
 
 _SHARE_OF_RUN: Final = 0.1
 """After a long run the reads may take this part of its time, because they read all its keys."""
+_AFTER_NEWS_SHARE: Final = 0.5
+"""After a success that shows something new, at least this part of the time limit is left."""
 _FRUITLESS_RESTARTS_MAX: Final = 3
 """A restart of a node extends the time limit, but only this often in a row without a success."""
 
@@ -53,6 +55,8 @@ class FinalCalls:
         self._renewed_ns = clock_ns()
         self._restarts = aside.restarts()
         self._fruitless_restarts = 0
+        self._news: set[int] = set()
+        self._news_max = 0
 
     def renew(self) -> None:
         """Start the time limit again."""
@@ -99,6 +103,21 @@ class FinalCalls:
         promise = self._promise
         if promise is not None and op.type is not OpType.INVOKE and promise.is_answer(op):
             self._renewed_ns = op.time
+        elif op.type is OpType.OK and self._is_news(op):
+            least_ns = round(op.time - (1 - _AFTER_NEWS_SHARE) * self._limit_s * 1e9)
+            self._renewed_ns = max(self._renewed_ns, least_ns)
+
+    def _is_news(self, op: Op) -> bool:
+        """Whether a success is the first on its key, or has taken a new value from a queue.
+
+        A run can have only as much news as it had events, so that no store keeps it going forever.
+        """
+        self._news_max = self._news_max or op.index
+        news = hash((op.key, repr(op.value)) if op.key is None or op.f == "dequeue" else op.key)
+        if news in self._news or len(self._news) >= self._news_max:
+            return False
+        self._news.add(news)
+        return True
 
 
 class _Until(Generator, frozen=True):

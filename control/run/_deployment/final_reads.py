@@ -7,29 +7,28 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Final
 
-from labrys.checkers.history import FINAL, History
-from labrys.checkers.live.long_history import LongHistory, _events_from, paired
+from labrys.checkers.history import FINAL
+from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.op import Op
 from labrys.checkers.run._facts.after_heal import AfterHeal
 from labrys.control.clients.interpreter import Interpreter
 from labrys.control.clients.router import Router
 from labrys.control.judging._rules.remarks import Awaited
-from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run._deployment.final_calls import FinalCalls
 from labrys.control.run._deployment.final_writes import FinalWrites
 from labrys.control.run._deployment.marked_checks import MarkedChecks
 from labrys.control.run._deployment.recap import Recap
 from labrys.control.run._deployment.unrecorded import Aside, again
 from labrys.control.spec._scenario.scenario import Scenario
-from labrys.control.store.run_directory import RunDirectory
 from labrys.workloads import generator
 from labrys.workloads._eventual.converging import ConvergingReads
-from labrys.workloads._final.writes import Past, Writes
+from labrys.workloads._final.reads import begins_at_checkpoint, needs_only_keys
+from labrys.workloads._final.writes import Writes
 from labrys.workloads._promises.final_phase import FinalPhase
 from labrys.workloads._promises.planner import Planning
 from labrys.workloads._promises.workload import PromiseWorkload
 from labrys.workloads.generator import Generator, Source
-from labrys.workloads.keyed_workload import FINAL_RETRY_S, final_reads
+from labrys.workloads.keyed_workload import FINAL_RETRY_S
 from labrys.workloads.registry import WORKLOADS
 
 _LAST_TRY_S: Final = 0.5
@@ -51,30 +50,26 @@ class FinalReads:
     def __init__(
         self,
         scenario: Scenario,
-        directory: RunDirectory,
         interpreter: Interpreter,
         *,
-        recorded: Callable[[], History | LongHistory],
+        recorded: Callable[[], LongHistory],
         clock_ns: Callable[[], int],
         aside: Aside,
+        recap: Callable[[], Recap],
         is_scripted: bool = False,
-        recap: Recap | None = None,
     ) -> None:
-        """`recorded` returns the history so far. With a `recap`, that is seldom needed."""
+        """`recorded` returns the history so far, and `recap` what is usually needed of it."""
         self._recap = recap
         self._scenario = scenario
         self._spec = scenario.spec
         self._workload = scenario.workload
         self._nodes = scenario.client_nodes
-        self._directory = directory
         self._interpreter = interpreter
         self._play = interpreter.run
         self._recorded = recorded
         self._clock_ns = clock_ns
         self._is_scripted = is_scripted
         self._aside = aside
-        self._seen: tuple[AfterHeal, int] | None = None
-        """For a long run: what the clients have learned, and from how many events."""
 
     def read(
         self, within_s: float, without: Collection[str] = (), router: Router | None = None
@@ -133,9 +128,7 @@ class FinalReads:
         silent = {} if self._may_be_followers(after) else after.silent()
         failed = [one.invoke for one in silent.values()]
         if not failed and (unread := {*after.unread()}):
-            history = self._recorded()
-            final = (one for one in paired(history.ops) if history.phases.of(one.call) == FINAL)
-            last = {one.key: one for one in final if one.key in unread}
+            last = {one.key: one for one in self._recorded()._of_phase(FINAL) if one.key in unread}
             failed = [one.invoke for one in last.values() if not one.is_ok][:_PROBES_MAX]
         probes: dict[str, list[Op]] = {}
         for op in filter(self._can_repeat, failed):
@@ -151,12 +144,8 @@ class FinalReads:
 
         If the cluster has become read-only as a whole, returns what the clients learned.
         """
-        past: Past | Iterable[Op]
-        if self._recap is None:
-            history = self._recorded()
-            after, past = self._after_heal(history), _events_from(history, 0)
-        else:
-            after, past = self._recap.after_heal(), self._recap.past()
+        recap = self._recap()
+        after, past = recap.after_heal(), recap.past()
         if after.unread() or after.silent():
             return None
         writes = Writes(self._workload, self._scenario.options, past)
@@ -176,12 +165,12 @@ class FinalReads:
         """Return the final reads. Reading all keys again could use up a rate limit every time."""
         readers = self._scenario.final_readers
         recorded: Iterable[Op]
-        if self._workload.final_generator is not final_reads:
-            recorded = self._recorded().ops
-        elif self._recap is None:  # It looks at each event only once, and only at its key.
-            recorded = _events_from(self._recorded(), 0)
+        if needs_only_keys(self._workload, self._scenario.options):
+            recorded = (generator.template("read", key=key) for key in self._recap().used_keys())
+        elif begins_at_checkpoint(self._workload):
+            recorded = self._recorded()._since(self._recap().last_checkpoint())
         else:
-            recorded = (generator.template("read", key=key) for key in self._recap.used_keys())
+            recorded = self._recorded().ops
         wanted = {*keys}
         if wanted and None not in wanted and WORKLOADS.get(self._spec.workload) is self._workload:
             recorded = [op for op in recorded if op.key in wanted]
@@ -214,22 +203,8 @@ class FinalReads:
         """Whether a final operation may be sent again."""
         return self._workload.has_no_effect(op) or (self._workload.model, op.f) in _REPEATABLE
 
-    def _after_heal(self, history: History | LongHistory | None = None) -> AfterHeal:
-        if self._recap is not None:
-            return self._recap.after_heal()
-        after = AfterHeal(
-            read_ledger(self._directory.ledger),
-            self._workload.has_no_effect,
-            self._scenario.declared,
-            is_scripted=self._is_scripted,
-        )
-        history = self._recorded() if history is None else history
-        after, position = self._seen or (after, 0)
-        for operation in paired(_events_from(history, position)):
-            after.see(operation, history.phases.of(operation.invoke.index))
-        if isinstance(history, LongHistory) and not self._is_scripted:
-            self._seen = after, len(history)  # Between two plays, no operation is in flight.
-        return after
+    def _after_heal(self) -> AfterHeal:
+        return self._recap().after_heal()
 
 
 def _attempt(calls: FinalCalls, probes: Mapping[str, list[Op]], is_last: bool) -> bool:

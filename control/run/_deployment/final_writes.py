@@ -17,7 +17,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from labrys.checkers._support.final_phases import FINAL_WRITES, REREADS
-from labrys.checkers.history import PHASE, History, Operation
+from labrys.checkers.history import PHASE, Operation
 from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run._facts.after_heal import AfterHeal
@@ -55,7 +55,7 @@ class FinalWrites:
         interpreter: Interpreter,
         after: AfterHeal,
         *,
-        recorded: Callable[[], History | LongHistory],
+        recorded: Callable[[], LongHistory],
         clock_ns: Callable[[], int],
         within_s: float,
         without: Collection[str],

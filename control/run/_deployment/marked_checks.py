@@ -14,8 +14,8 @@ from functools import partial
 from typing import Any, Final
 
 from labrys.checkers._promises.promise import Kind, Promise
-from labrys.checkers.history import FINAL, History, Operation
-from labrys.checkers.live.long_history import LongHistory, paired
+from labrys.checkers.history import FINAL, Operation
+from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.op import Op
 from labrys.checkers.run.assertions import is_failed_assert
 from labrys.checkers.text import counted
@@ -55,7 +55,7 @@ class MarkedChecks:
         workload: PromiseWorkload,
         calls: FinalCalls,
         aside: Aside,
-        recorded: Callable[[], History | LongHistory],
+        recorded: Callable[[], LongHistory],
     ) -> None:
         self._scenario = scenario
         self._workload = workload
@@ -91,9 +91,14 @@ class MarkedChecks:
 
     def look_again(self, *, has_faults: bool) -> None:
         """Look for broken promises that the final reads cannot have seen."""
-        operations = [*paired(self._recorded().ops)]
-        if any(one.completion and is_failed_assert(one.completion) for one in operations):
-            return
+        operations = []  # The creations that did not succeed, and the calls of unknown outcome.
+        for one in self._recorded().operations():
+            if one.is_ok:
+                continue
+            if one.completion and is_failed_assert(one.completion):
+                return
+            if one.is_info or self._promise.methods[one.f].kind is Kind.CREATES:
+                operations.append(one)
         patience = self._aside.patience
         if patience is not None and self._may_change_late(patience, has_faults=has_faults):
             self._record_late_changes(patience, {one.key for one in operations if one.is_info})
@@ -156,7 +161,7 @@ class MarkedChecks:
             self._calls.play(reads_again)
         if undone := {one.key for one in chosen if self._is_undone(one)}:
             # A job that runs again may still finish, so its condition gets the usual time.
-            ops = (op for op in self._recorded().ops if op.key in undone)
+            ops = (op for op in self._recorded() if op.key in undone)
             options, marks = self._scenario.options, self._workload.marks
             within_s, first = options.eventually_within_s, options.unique_from + _FINAL_NUMBERS
             self._check(OnlyConditions(self._promise, marks, within_s, ops, first))
@@ -171,9 +176,7 @@ class MarkedChecks:
         self.finish(planner)
 
     def _final_reads(self) -> dict[Call, Operation]:
-        history = self._recorded()
-        final = (one for one in paired(history.ops) if history.phases.of(one.call) == FINAL)
-        return last_reads(self._promise, final)
+        return last_reads(self._promise, self._recorded()._of_phase(FINAL))
 
     def _unchanged_keys(self, keys: Collection[str | None]) -> set[str | None]:
         """Return those `keys` that have final reads, all of which still give the same answers."""

@@ -12,7 +12,7 @@ import msgspec
 
 from labrys.checkers._support.final_phases import FINAL_WRITES
 from labrys.checkers.fault import FaultEvent
-from labrys.checkers.history import PHASE, HistoryError, Phases, decode_op
+from labrys.checkers.history import CHECKPOINT, PHASE, HistoryError, Phases, decode_op
 from labrys.checkers.live._large.pairing import OpenPairs
 from labrys.checkers.op import Op, OpDecoder
 from labrys.checkers.run._facts.after_heal import AfterHeal
@@ -29,7 +29,13 @@ class Recap:
     Unlike the operations themselves, lines give exactly the values that a reader of the file gets.
     """
 
-    def __init__(self, scenario: Scenario, faults: Callable[[], Sequence[FaultEvent]]) -> None:
+    def __init__(
+        self,
+        scenario: Scenario,
+        faults: Callable[[], Sequence[FaultEvent]],
+        *,
+        is_scripted: bool = False,
+    ) -> None:
         """`faults` returns the ledger so far."""
         self._faults = faults
         self._has_fault = False
@@ -37,8 +43,10 @@ class Recap:
         self._decoder = OpDecoder()
         self._pairs = OpenPairs()
         self._phases = Phases(())
+        self._checkpoint = 0
         self._keys: dict[str, None] = {}
-        self._after = AfterHeal((), scenario.workload.has_no_effect, scenario.declared)
+        is_read = scenario.workload.has_no_effect
+        self._after = AfterHeal((), is_read, scenario.declared, is_scripted=is_scripted)
         self._past = Past(scenario.workload, scenario.options)
 
     def see(self, line: bytes) -> None:
@@ -51,6 +59,11 @@ class Recap:
         """Return the keys, the most recently used last."""
         self._catch_up()
         return [*self._keys]
+
+    def last_checkpoint(self) -> int:
+        """Return its index, or 0."""
+        self._catch_up()
+        return self._checkpoint
 
     def after_heal(self) -> AfterHeal:
         """Return what the clients have learned. An operation that is open now never ends."""
@@ -66,8 +79,11 @@ class Recap:
         return self._past
 
     def _catch_up(self) -> None:
-        ops = self._decoded(self._lines)
+        self.take(self._decoded(self._lines))
         self._lines.clear()
+
+    def take(self, ops: Sequence[Op]) -> None:
+        """Take the next events, as they were read from the file."""
         if marks := [op for op in ops if op.f == PHASE]:
             self._phases = Phases([*self._phases.marks, *marks])
         if FINAL_WRITES in self._phases.began_ns:  # `FinalWrites` has taken over.
@@ -79,6 +95,8 @@ class Recap:
         for op in ops:
             if (key := op.key) is not None:
                 keys[key] = keys.pop(key, None)
+            elif op.f == CHECKPOINT:
+                self._checkpoint = op.index
         with suppress(HistoryError):  # The check reports it.
             for operation in self._pairs.ended_by(ops):
                 see(operation, phase_of(operation.invoke.index))

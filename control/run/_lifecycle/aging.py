@@ -14,7 +14,7 @@ from labrys.checkers.run.errors import was_answered
 from labrys.checkers.wording import ended
 from labrys.control.judging._rules.expiry import looks_gone
 from labrys.control.judging._rules.lifetimes import SECOND_NS, Lifetimes, long_outages
-from labrys.control.judging._rules.remarks import Aging, duration_text
+from labrys.control.judging._rules.remarks import Aging, duration_text, remarks_in
 from labrys.control.run._deployment.absence import still_existing
 from labrys.control.run._deployment.unrecorded import Call, Perform, again, outcomes
 from labrys.control.run._lifecycle.expiry import SLACK, failures_in
@@ -37,7 +37,10 @@ def watch_aging(
 
     `wait` lets seconds pass, and returns False if the run was stopped meanwhile.
     """
-    lifetimes, by_key = Lifetimes(scenario, faults, history), history.operations_by_key()
+    lifetimes, by_key = (
+        Lifetimes(scenario, faults, history.phases, [*remarks_in(history.ops)]),
+        history.operations_by_key(),
+    )
     lives = [
         (0 if key is None else by_key[key][0].invoke.time, ended(failure).time)
         for key, failure in failures_in(scenario, history).items()

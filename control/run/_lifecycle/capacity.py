@@ -1,5 +1,6 @@
 """Warns if a run will outgrow the disk or the memory, and ends it while it can still be judged."""
 
+import math
 import shutil
 from collections.abc import Callable
 from contextlib import suppress
@@ -12,6 +13,7 @@ from labrys.checkers.history import MAIN, PHASE
 from labrys.checkers.live.register import Unfit
 from labrys.checkers.live.stream import stream_of
 from labrys.checkers.op import Op
+from labrys.checkers.run.measure import Measuring
 from labrys.checkers.transactions.checker import Transactions
 from labrys.control.judging import judge, memory
 from labrys.control.run._lifecycle.stop import Reason, Stop
@@ -29,6 +31,12 @@ _SCRATCH_SHARE: Final = 0.2
 """A check in portions writes a compressed copy, which has this share of the history's text."""
 _WHOLE_BYTES: Final = 1_700
 """The memory for each event of a history that is judged whole, including an explanation."""
+_TRANSACTION_BYTES: Final = 2 * (_WHOLE_BYTES + 200)
+"""Its two events, with their text."""
+_FULL_RATE: Final = 2_000
+"""A guess for `--rate max`, until the run has shown its pace."""
+_OBJECT_BYTES: Final = 3_000
+"""What the final phase and the check need for each object of a client with marked methods."""
 
 
 class Forecast:
@@ -80,6 +88,27 @@ class Capacity:
         self._memory = Forecast("memory", "use a machine with more free memory", _MEMORY_RESERVE)
         self._limit = Forecast("memory for the check", "raise --check-memory", _MEMORY_RESERVE)
 
+    def warn_before_start(self) -> None:
+        """Say how long a test can run if its whole history will not fit into the check's memory."""
+        spec, checker = self._scenario.spec, self._checker
+        if not isinstance(checker, Transactions) or checker.is_divisible or spec._is_listed:
+            return
+        room_mib = min(spec.check_memory - memory.resident_mib(), memory._free_mib())
+        count = max(0, room_mib * memory.MIB - _MEMORY_RESERVE) / _TRANSACTION_BYTES
+        rate = _FULL_RATE if spec._is_flat_out else spec.rate
+        if rate * spec.time_limit <= count or not count:
+            return
+        needed_mib = (
+            rate * spec.time_limit * _TRANSACTION_BYTES + 2 * _MEMORY_RESERVE
+        ) / memory.MIB
+        self._say(
+            f"warning: at the level {checker.level}, all transactions are checked together, and "
+            f"there is room for about {count:,.0f}. At {rate:,g} per second, the main phase would "
+            f"end after {count / rate:.0f} of {spec.time_limit:g} s. It fits with --rate "
+            f"{_rounded_down(count / spec.time_limit):g}, or with --check-memory {needed_mib:.0f} "
+            "if so much is free"
+        )
+
     def see(self, op: Op) -> None:
         """Take one more event of the history."""
         if op.f == PHASE and not op.is_client:
@@ -93,10 +122,12 @@ class Capacity:
 
     def _look(self, now_s: float, events: int) -> None:
         spec, text_bytes = self._scenario.spec, self._text_bytes()
+        promise = self._scenario.declared.promise
         check_bytes = events * _WHOLE_BYTES + text_bytes if self._is_judged_whole() else 0
+        objects = 0 if promise is None else events / 2 / self._scenario.options.ops_per_key
         free = {
             self._disk: shutil.disk_usage(self._folder).free - text_bytes * _SCRATCH_SHARE,
-            self._memory: memory._free_mib() * memory.MIB - check_bytes,
+            self._memory: memory._free_mib() * memory.MIB - check_bytes - objects * _OBJECT_BYTES,
         }
         if check_bytes:  # The limit is for the whole process.
             left_mib = spec.check_memory - memory.resident_mib()
@@ -117,6 +148,8 @@ class Capacity:
 
     def _is_judged_whole(self) -> bool:
         checker = self._checker
+        if isinstance(checker, Measuring):
+            return False
         if isinstance(checker, Transactions):
             return not checker.is_divisible
         with suppress(Unfit):
@@ -127,3 +160,9 @@ class Capacity:
     @cached_property
     def _checker(self) -> DataChecker:
         return judge.main_checker(self._scenario)
+
+
+def _rounded_down(number: float) -> float:
+    """Return it with two significant digits."""
+    unit = 10.0 ** (math.floor(math.log10(number)) - 1)
+    return number // unit * unit

@@ -47,6 +47,7 @@ from labrys.control.judging._rules.lifetimes import (
     Lifetimes,
     can_expire,
 )
+from labrys.control.judging._rules.remarks import remarks_in
 from labrys.control.run._deployment.absence import (
     Presence,
     like_unused,
@@ -110,7 +111,7 @@ def expired_objects(
     if not (has_failed and scenario.backend.is_simulated and can_expire(scenario, faults)):
         return None
     whole = history if isinstance(history, History) else History(history.ops)
-    lifetimes = Lifetimes(scenario, faults, whole)
+    lifetimes = Lifetimes(scenario, faults, whole.phases, [*remarks_in(whole.ops)])
     if not lifetimes.needs_control:
         return None
     experiment = _Experiment(

@@ -48,7 +48,7 @@ class FinalClients(NamedTuple):
     """Returns an interpreter that passes its operations to a function, instead of the history."""
     router: Callable[[Collection[str]], Router | None]
     """Returns the router for all nodes except the given ones."""
-    recorded: Callable[[], History | LongHistory]
+    recorded: Callable[[], LongHistory]
     """Returns the history so far."""
     failed_count: Callable[[], int]
     """Returns how many operations of `interpreter` have not succeeded."""
@@ -56,9 +56,9 @@ class FinalClients(NamedTuple):
     """Adds an operation of the nemesis to the history, given its value and its `f`."""
     clock_ns: Callable[[], int]
     sleep: Callable[[float], None]
+    recap: Callable[[], Recap]
     is_scripted: bool = False
     """Whether the code of a test chose the operations and the faults."""
-    recap: Recap | None = None
 
 
 class Ending(msgspec.Struct, frozen=True):
@@ -134,7 +134,6 @@ def _read(
     clients.mark(FINAL, PHASE)
     reads = FinalReads(
         clients.scenario,
-        clients.directory,
         clients.interpreter,
         recorded=clients.recorded,
         clock_ns=clients.clock_ns,

@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Mapping
 
-from labrys.checkers.history import History
 from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.op import NEMESIS, Op
 from labrys.checkers.run.logs import LogPatterns
@@ -26,7 +25,7 @@ class LiveChecks:
         self,
         deployment: Deployment,
         directory: RunDirectory,
-        recorded: Callable[[], History | LongHistory],
+        recorded: Callable[[], LongHistory],
         journal: Journal,
         stop: Stop,
         *,

@@ -6,7 +6,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from labrys.checkers.history import _FAIL, _INFO, _OK, PHASE, History
+from labrys.checkers.history import _FAIL, _INFO, _OK, PHASE
 from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.control.judging._rules.remarks import LOG, Remark
@@ -42,10 +42,9 @@ class Recording:
         self._watch = watch
         may_pack = deployment.scenario.spec._is_flat_out
         faults = partial(read_ledger, directory.ledger)
-        self.recap = Recap(deployment.scenario, faults) if self._stage.is_real else None
-        """A simulation has none, because its time stands still while the history is read."""
-        see_line = self.recap.see if self.recap else None
-        self._recorder = Recorder(path, is_prompt=False, _may_pack=may_pack, _see_line=see_line)
+        self.recap = Recap(deployment.scenario, faults)
+        see = self.recap.see
+        self._recorder = Recorder(path, is_prompt=False, _may_pack=may_pack, _see_line=see)
         self._capacity = (
             Capacity(
                 deployment.scenario, path.parent, self._recorder._text_bytes, journal.say, stop
@@ -53,6 +52,8 @@ class Recording:
             if self._stage.is_real
             else None
         )
+        if self._capacity is not None:
+            self._capacity.warn_before_start()
         self.failed_count = 0
         """The number of client operations that have not succeeded."""
 
@@ -97,13 +98,13 @@ class Recording:
         """Whether this is a client's operation that may change data."""
         return op.is_client and not self._workload.has_no_effect(op)
 
-    def so_far(self) -> History | LongHistory:
+    def so_far(self) -> LongHistory:
         """Return the history as the clients saw it."""
         return self._recorder._recorded()
 
     def close(self) -> None:
         """Write the rest of the history. A full disk is an error of the run."""
-        self.recap = None  # The check needs the memory.
+        self.__dict__.pop("recap", None)  # The check needs the memory.
         rest = self._recorder.close()
         full = self._recorder.failure.strerror if self._recorder.failure else None
         if rest:

@@ -81,7 +81,9 @@ class Judging:
         if script is None:
             history = stored_history(unmasked(directory.path / HISTORY))
             roles = read_roles(directory.path)
-            of_history = partial(judge.judge_run, scenario, history, _roles=roles)
+            of_history = partial(
+                judge.judge_run, scenario, history, _roles=roles, _say=self._journal.say
+            )
         else:
             history = directory._history_with_calls()
             of_history = partial(judge.judge_test, scenario, script.checker, history)

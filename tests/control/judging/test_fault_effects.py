@@ -3,6 +3,7 @@
 import random
 
 import pytest
+from tests.any_size import facts_of
 from tests.control.sim.sim_rig import running
 
 from labrys.checkers._support.fault_effects import EFFECTS, effects_of, effects_of_kind
@@ -11,7 +12,6 @@ from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import History
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.verdict import CheckResult, Verdict
-from labrys.control.judging._rules.facts import Facts
 from labrys.control.judging._rules.unreached import require_reach
 from labrys.control.nemesis.ledger import Ledger, read_ledger
 from labrys.control.nemesis.nemesis import Nemesis, packages_for
@@ -76,6 +76,6 @@ def test_operations_that_succeed_without_any_node_test_nothing(kind, options, ve
         for index, outcome in enumerate([OpType.INVOKE, OpType.OK] * 3)
     ]
     spec = resolve({"env": "sim", "nodes": 3, "seed": 1, "faults": faults})
-    facts = Facts(spec, History(ops), Evidence(faults=events))
+    facts = facts_of(spec, History(ops), Evidence(faults=events))
     results = require_reach({"coverage": CheckResult(Verdict.VALID, "")}, facts)
     assert results["coverage"].verdict is verdict

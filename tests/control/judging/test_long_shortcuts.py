@@ -89,7 +89,6 @@ def test_the_sieve_changes_no_verdict(stored, share):
 @pytest.mark.integration
 def test_two_processes_share_the_passes(stored, monkeypatch):
     monkeypatch.setattr(long_run, "_FORKING_EVENTS", 0)
-    monkeypatch.setattr(long_run, "usable_cores", lambda: 2)
     history = registers(random.Random(1))
     assert_judged_alike(history, stored(history))
 

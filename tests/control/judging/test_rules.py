@@ -8,6 +8,7 @@ from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace
+from tests.any_size import facts_of
 from tests.checkers.played_run import Played
 
 import labrys.checkers.run
@@ -24,7 +25,6 @@ from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.run.measure import Measuring
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.judging import judge
-from labrys.control.judging._rules.facts import Facts
 from labrys.control.judging._rules.order import EXPLANATIONS
 from labrys.control.judging._rules.remarks import LOG, Awaited, Ending, Remark, Wait
 from labrys.control.spec.spec import resolve
@@ -75,9 +75,7 @@ def test_an_explanation_never_changes_a_verdict(explain):
     losses = [PowerLoss(1, "n1", 1, (FileLoss("data/log", "gone"),))]
     aged = Mock(is_stated=False, overlaps_age=lambda *_: True, between_ns=lambda *_: 3600e9)
     evidence = Evidence(run.faults, logs=logs)
-    facts = Facts(
-        SPEC, history_of(run), evidence, main="main", losses=losses, lifetimes=lambda _: aged
-    )
+    facts = facts_of(SPEC, history_of(run), evidence, main="main", losses=losses, lifetimes=aged)
 
     def not_valid(results):
         return {name: its.verdict for name, its in results.items() if its.verdict != "valid"}

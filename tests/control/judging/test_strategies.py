@@ -18,13 +18,13 @@ from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.live.register import Unfit
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
+from labrys.control.judging._large.long_run import judge_long
 from labrys.control.judging.live import _monitor
 from labrys.control.judging.strategies import strategies
 
 ABLE = {
-    "register": {"_Whole", "_WholeApart", "_OfRunByKey", "_Normalised"}
-    | {"_InColumns", "_InPieces", "_Growing"},
-    "set": {"_Whole", "_WholeApart", "_OfRunByKey", "_Normalised"},
+    "register": {"_Whole", "_WholeApart", "_Normalised"} | {"_InColumns", "_InPieces", "_Growing"},
+    "set": {"_Whole", "_WholeApart", "_Normalised"},
     "list-append": {"_Whole", "_WholeApart", "_ByCheckpoint"},
 }
 VERDICTS = [Verdict.VALID, Verdict.INVALID]
@@ -76,6 +76,9 @@ def test_all_strategies_agree(tmp_path: Path, model: str, verdict: Verdict) -> N
                 assert [one.key for one in found.findings] == [one.key for one in expected.findings]
                 able.add(type(getattr(strategy, "strategy", strategy)).__name__)
     assert able >= ABLE[model]
+    (found,) = judge_long(checker, [], LongHistory(path), Evidence()).values()
+    assert [one.key for one in found.findings] == [one.key for one in expected.findings]
+    assert found.verdict is verdict
 
 
 @pytest.mark.parametrize("verdict", VERDICTS, ids=str)

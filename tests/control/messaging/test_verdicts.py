@@ -1,6 +1,7 @@
 """What the numbers of messages mean for a verdict."""
 
 import pytest
+from tests.any_size import facts_of
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
@@ -12,7 +13,6 @@ from labrys.checkers.run.errors import UnhandledErrors
 from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.run.messages import Counts, Messages
 from labrys.control.judging._rules.coverage import excuse_silent_nodes
-from labrys.control.judging._rules.facts import Facts
 from labrys.control.spec.spec import Spec
 
 
@@ -55,7 +55,7 @@ def test_a_limit_that_could_not_be_checked_is_unknown():
 def test_only_a_fault_between_silent_nodes_needs_no_effect(kind, stage, counts, verdict):
     faults = [FaultEvent(id=1, time=1, stage=stage, kind=kind)]
     coverage = FaultCoverage().check(History([]), Evidence(faults, planned_faults=(kind,)))
-    facts = Facts(Spec(), History([]), Evidence())
+    facts = facts_of(Spec(), History([]), Evidence())
     results = {"coverage": coverage, "messages": judged(counts)}
     assert excuse_silent_nodes(results, facts)["coverage"].verdict == verdict
     assert excuse_silent_nodes({"coverage": coverage}, facts)["coverage"].verdict == "unknown"

@@ -1,5 +1,6 @@
 """A run that would outgrow the disk or the memory warns, and ends in time."""
 
+import re
 from types import SimpleNamespace
 
 import pytest
@@ -71,3 +72,24 @@ def test_a_run_that_ends_for_lack_of_room_is_unknown_and_says_how_long_it_ran(tm
     assert "of 28800 s for lack of memory" in (suite.home / "latest/summary.md").read_text()
     again = labrys("check", str(suite.runs_dir / "latest"))
     assert (again.returncode, "for lack of memory" in again.stdout) == (3, True)
+
+
+def test_a_long_test_of_weak_transactions_says_before_its_start_what_would_fit(
+    tmp_path, monkeypatch
+):
+    monkeypatch.setattr(memory, "_free_mib", lambda: 90_000)
+    monkeypatch.setattr(memory, "resident_mib", lambda: 50)
+
+    def warnings(**fields):
+        scenario, said = Scenario.of(resolve({"env": "sim", "time_limit": 8 * 3600} | fields)), []
+        watch = capacity.Capacity(scenario, tmp_path, int, said.append, Stop(Interruption()))
+        watch.warn_before_start()
+        return said
+
+    (line,) = warnings(**WEAK)
+    assert "would end after 5406 of 28800 s" in line
+    rate, memory_mib = re.search(r"--rate ([\d.]+), or with --check-memory (\d+)", line).groups()
+    assert not warnings(**WEAK, rate=float(rate))
+    assert not warnings(**WEAK, check_memory=int(memory_mib))
+    assert warnings(**WEAK, rate="max", time_limit=3600)
+    assert not warnings(**WEAK, time_limit=3600) + warnings(workload="list-append")

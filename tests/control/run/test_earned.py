@@ -9,6 +9,7 @@ from tests.control.judging.flags import reading
 from tests.control.run.rig import Rig
 
 from labrys.checkers.live import long_history
+from labrys.checkers.live._large import events
 from labrys.control.judging.check import check_paths
 from labrys.control.run import lifecycle
 from labrys.control.run._diagnostics import doubts, node_probe
@@ -150,7 +151,7 @@ def test_a_sound_store_is_valid_until_its_run_is_cut_short(run, capsys, monkeypa
     assert checkers["linearizable-2"]["summary"] == everything, "beside ours, not in its place"
     with monkeypatch.context() as patch:
         patch.setattr(long_history, "LONG_BYTES", 0)
-        patch.setattr(long_history, "_BEGINNING_EVENTS", 4)
+        patch.setattr(events, "_BEGINNING_EVENTS", 4)
         code, again = checked(outcome, capsys)
     assert (code, again["linearizable-2"]["summary"]) == (0, everything)
 

@@ -3,6 +3,7 @@
 from pathlib import Path
 
 import pytest
+from tests.any_size import facts_of
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
@@ -10,7 +11,6 @@ from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.doctor import machine
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.hunt.swarm import vary
-from labrys.control.judging._rules.facts import Facts
 from labrys.control.judging._rules.simulation import add_notes, excuse_unknown_calls
 from labrys.control.run.versions import changes
 from labrys.control.sim._native import requirements
@@ -129,7 +129,7 @@ def test_a_cluster_that_an_unknown_call_keeps_down_is_not_blamed(data, verdict):
         "liveness": CheckResult(Verdict.INVALID, "not recovered"),
     }
     lines = ["labrys: unknown system call 425", "labrys: not decided by the seed: rdrand"]
-    facts = Facts(Spec(), History([]), Evidence(logs={"n1": lines}))
+    facts = facts_of(Spec(), History([]), Evidence(logs={"n1": lines}))
     found = add_notes(excuse_unknown_calls(results, facts), facts)
     assert found["liveness"].verdict is verdict
     assert found["simulation"].summary == "unknown system call 425; not decided by the seed: rdrand"
