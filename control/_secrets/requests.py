@@ -42,6 +42,7 @@ _UNQUOTED: Final = (
 )
 """Each matches a name and its value: in JSON, a form, a script, SQL or a Redis command."""
 _NO_SECRET: Final = re.compile(r"(?i)true|false|yes|no|on|off|none|null|\d{1,3}|\$\{?[A-Z_]+\}?")
+_COUNT: Final = re.compile(r"(?i)[_-]per[_-]key$")
 _SCHEME: Final = re.compile(r"(?i)(?:bearer|basic|token|digest) +")
 _OF_LOGIN: Final = re.compile(r"(?i)auth|session|cookie|pass|pw|dsn|token|secret|credential")
 _OF_DATA: Final = re.compile(
@@ -137,7 +138,7 @@ def _is_data(name: str, value: str) -> bool:
 
 def _is_secret(name: str, value: str) -> bool:
     name = name.strip("-")
-    if not value or _NO_SECRET.fullmatch(value):
+    if not value or _NO_SECRET.fullmatch(value) or (_COUNT.search(name) and value.isdecimal()):
         return False
     if re.search(r"(?i)(requirepass|auth|session[_-]?id|signature)$", name):
         return True

@@ -188,3 +188,8 @@ def test_fast_runs_use_plain_sockets(rate, is_tapped):
     stage = SimpleNamespace(is_real=True, clock_ns=int)
     with Transcriber(stage, Spec(rate=rate)).listening():
         assert ("sendall" in vars(socket.socket)) is is_tapped
+
+
+def test_a_number_of_things_per_key_is_not_taken_for_a_key():
+    settings = Secrets().command(["ops_per_key=2500", "api_key=2500917"])
+    assert [*settings] == ["ops_per_key=2500", "api_key=[masked:api_key]"]
