@@ -28,7 +28,12 @@ from labrys.checkers.formats.json_events import _json_values, read_json
 from labrys.checkers.formats.keyed import by_value, is_keyed
 from labrys.checkers.formats.order import Arranged, arrange
 from labrys.checkers.formats.sessions import format_of, read_dbcop, read_polysi
-from labrys.checkers.formats.text_file import LineError, assert_no_archive, read_head, read_unpacked
+from labrys.checkers.formats.text_file import (
+    LineError,
+    _assert_no_archive,
+    read_head,
+    read_unpacked,
+)
 from labrys.checkers.history import Doubt, History, HistoryError, unreadable
 from labrys.checkers.op import Op, OpType
 
@@ -108,7 +113,7 @@ def with_line(path: str | Path, form: str, history: History, error: HistoryError
 def detect(path: str | Path) -> str:
     """Return the format of a history file by its first words. Raises `HistoryError` if unknown."""
     try:
-        assert_no_archive(path)
+        _assert_no_archive(path)
     except LineError as error:
         raise HistoryError(f"{path}: {error}") from None
     head = re.sub(r"\A(?:\s|(?:# |#!|//)[^\n]*\n)+", "", read_head(path))

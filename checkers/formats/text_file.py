@@ -67,12 +67,12 @@ def read_unpacked(path: str | Path) -> bytes:
 
     Raises LineError for one that is damaged, too large, or packed otherwise.
     """
-    assert_no_archive(path)
+    _assert_no_archive(path)
     data = read_text(Path(path))
     return _in_utf8(_unpacked(path) if data.startswith(GZIP) else data)
 
 
-def assert_no_archive(path: str | Path) -> None:
+def _assert_no_archive(path: str | Path) -> None:
     """Raise LineError if labrys cannot unpack a file by itself, and OSError."""
     with open_lines(Path(path)) as file:
         head = file.read(_TAR_HEADER_BYTES)

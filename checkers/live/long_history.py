@@ -104,12 +104,12 @@ class LongHistory(Events):
         """The events, as a `History` has them; each use reads them again."""
         return self if self.memory_bytes > LONG_BYTES else tuple(self)
 
-    def portions(self) -> Iterator[History]:
+    def portions(self, *, _with_calls: bool = False) -> Iterator[History]:
         """Yield all operations of some keys at a time.
 
         Raises HistoryError, and Unfit if one key alone has too many.
         """
-        with self._divided(self) as each:
+        with self._divided(self, has_calls=_with_calls) as each:
             yield from each
 
     def _portions_of(self, keys: Collection[str | None], share: float) -> Iterator[History]:
@@ -120,13 +120,17 @@ class LongHistory(Events):
             yield from each
 
     @contextmanager
-    def _divided(self, ops: Iterable[Op], share: float = 1) -> Iterator[Portions]:
-        size = self.memory_bytes + _bytes_of_calls(self.path)
+    def _divided(
+        self, ops: Iterable[Op], share: float = 1, *, has_calls: bool = True
+    ) -> Iterator[Portions]:
+        ops, size = numbered(ops), self.memory_bytes
+        if has_calls:
+            ops, size = with_calls(ops, self.path), size + _bytes_of_calls(self.path)
         count = max(1, math.ceil(share * size / _PORTION_BYTES))
         events_max = self.events * LONG_BYTES / max(1, size)
         with scratch_file(self.path.parent) as file:
             spool: Spool[Op] = Spool(file, list[Op], compresses=True)
-            yield Portions(with_calls(numbered(ops), self.path), count, events_max, spool)
+            yield Portions(ops, count, events_max, spool)
 
     def _one_by_one(self, lines: bytes, number: int) -> list[Op]:
         """Return the events of a text; its first line has this `number`."""
