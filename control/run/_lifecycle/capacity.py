@@ -95,7 +95,7 @@ class Capacity:
             return
         room_mib = min(spec.check_memory - memory.resident_mib(), memory._free_mib())
         count = max(0, room_mib * memory.MIB - _MEMORY_RESERVE) / _TRANSACTION_BYTES
-        rate = _FULL_RATE if spec._is_flat_out else spec.rate
+        rate = _FULL_RATE if spec.rate == "max" else spec.rate
         if rate * spec.time_limit <= count or not count:
             return
         needed_mib = (
