@@ -100,10 +100,11 @@ def test_a_long_run_says_why_it_has_no_cause_and_no_test(hunt, monkeypatch):
 
 
 @pytest.mark.integration(needs="netns")
-def test_real_nodes_point_to_shrinking_instead(hunt):
+def test_a_finding_of_real_nodes_is_examined_in_the_simulator(hunt):
     _, out = hunt("stops-at-two", env="netns", fault_plan=[], time_limit=0.5)
-    assert "real nodes" in after("cause", out)
-    assert "labrys shrink" in after("test", out)
+    assert "shows the same failure" in after("simulator", out)
+    assert after("cause", out) == "One request at a time is enough."
+    assert "regression.yaml" in after("run it", out)
 
 
 @pytest.mark.nightly
