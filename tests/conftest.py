@@ -36,6 +36,11 @@ _INTEGRATION_FOLDERS = {
     _TESTS / "control/sim/own": "simulator",
 }
 """Every test in these folders is marked `integration`, with this requirement."""
+_OF_RULES = {
+    _TESTS / folder
+    for folder in ("control/judging", "control/messaging", "control/run", "promises")
+}
+"""These folders test the verdict rules, so their tests get the fixture `any_size`."""
 _guard = ProcessGuard()
 
 
@@ -93,7 +98,8 @@ def pytest_collection() -> Generator[None, object, object]:
 
 def pytest_itemcollected(item: pytest.Item) -> None:
     """Mark the tests of whole folders."""
-    if item.config.getoption("--any-size") and "any_size" not in item.fixturenames:
+    is_twice = item.config.getoption("--any-size") or not _OF_RULES.isdisjoint(item.path.parents)
+    if is_twice and "any_size" not in item.fixturenames:
         item.fixturenames.append("any_size")
     for folder in _INTEGRATION_FOLDERS.keys() & item.path.parents:
         item.add_marker(pytest.mark.integration(needs=_INTEGRATION_FOLDERS[folder]))

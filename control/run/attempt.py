@@ -185,7 +185,7 @@ def _child(
             from labrys.control.environments.netns import enter
 
             enter()  # from here on this is another process, inside
-        ended = _run(play, spec, runs_dir, keep, searches, interruption)
+        ended = _run(spec, runs_dir, keep, searches, interruption, play)
     except Interrupted:
         why = "interrupted before the run began"
         ended = Ended(Verdict.UNKNOWN, why, why, interrupted=True)
@@ -199,12 +199,12 @@ def _child(
 
 
 def _run(
-    play: Callable[..., Outcome],
     spec: Spec,
     runs_dir: Path,
     keep: Callable[[Verdict], bool],
     searches: bool,
     interruption: Interruption,
+    play: Callable[..., Outcome],
 ) -> Ended:
     outcome = play(spec, runs_dir, interruption=interruption, say=lambda line: None, keep=keep)
     remarks: list[str] = []

@@ -25,6 +25,7 @@ from labrys.control.shrinking import _regression
 pytestmark = pytest.mark.integration(needs="native")
 
 KILL = {**PAUSE, "kind": "kill"}
+IN_SIMULATOR = "In the simulator, one request at a time is enough."
 
 
 @pytest.fixture
@@ -105,6 +106,14 @@ def test_a_finding_of_real_nodes_is_examined_in_the_simulator(hunt):
     assert "shows the same failure" in after("simulator", out)
     assert after("cause", out) == "One request at a time is enough."
     assert "regression.yaml" in after("run it", out)
+    assert IN_SIMULATOR in Path("runs/latest/results.json").read_text()
+
+    fields = json.loads(Path("test.yaml").read_text())
+    Path("suite.yaml").write_text(json.dumps({"seed": fields.pop("seed"), "include": [fields]}))
+    done = labrys("suite", "suite.yaml")
+    (summary,) = {each.resolve() for each in Path("runs").glob("**/summary.json")}
+    (run,) = json.loads(summary.read_text())["runs"]
+    assert any(IN_SIMULATOR in cause for cause in run["causes"].values()), done.stdout
 
 
 @pytest.mark.nightly

@@ -31,7 +31,6 @@ from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
 from labrys.control.store import run_files
 
-pytestmark = pytest.mark.usefixtures("any_size")
 FIELDS = {"env": "sim", "nodes": 3, "seed": 1, "no_invariants": True, "faults": ["kill"]}
 
 

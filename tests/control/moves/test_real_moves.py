@@ -120,12 +120,12 @@ def test_a_simulated_finding_is_confirmed_by_its_moves(tmp_path):
     assert read_spec(Path(tried["control"], "test.yaml"))["faults"] == []
 
 
-def test_a_real_finding_of_a_hunt_gets_a_cause_and_a_test(tmp_path):
+def test_a_real_finding_of_a_hunt_gets_a_test(tmp_path):
+    """Whether it gets a cause depends on its timing, so test_examination.py has those tests."""
     fields = CLUSTER | {"moves": LOSES_TAIL * 3, "bug": "lose-tail"}
     (file := tmp_path / "spec.yaml").write_text(yaml.safe_dump(fields))
     done = labrys("hunt", str(file), "--seeds=2", f"--runs-dir={tmp_path}", "--json")
     finding = next(it for it in map(json.loads, done.stdout.splitlines()) if it.get("failures"))
-    assert finding["needs"].startswith("In the simulator, this "), done.stderr
     test = finding["test"]["path"]
     assert Path(test).parent == Path(finding["path"])
     assert read_spec(Path(test))["env"] == "sim"
@@ -139,6 +139,6 @@ def test_a_real_bug_of_a_suite_gets_the_same(tmp_path):
     done = labrys("suite", str(file), f"--runs-dir={tmp_path}")
     (summary,) = {each.resolve() for each in tmp_path.glob("**/summary.json")}
     (run,) = json.loads(summary.read_text())["runs"]
-    assert any("In the simulator, this " in cause for cause in run["causes"].values()), done.stdout
+    assert run["remarks"], done.stdout
     test = run["remarks"][0].removeprefix("regression test, from the simulator: ")
     assert (summary.parent / test).exists()
