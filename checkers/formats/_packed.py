@@ -18,7 +18,9 @@ import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import IO, Any, Final
+from typing import IO, Any, Final, Generic, TypeVar
+
+_File = TypeVar("_File", bound=io.IOBase)
 
 VERSION: Final = 1
 BLOCK_BYTES: Final = 1 << 16
@@ -62,7 +64,7 @@ def open_lines(path: Path) -> IO[bytes]:
     if path.suffix == ".jsonl" and path.is_file() and not is_packed(path):
         with suppress(FileNotFoundError):  # It has just been replaced.
             return io.BufferedReader(_Text(path, is_packed=False))
-    if not is_packed(stored := stored_path(path)) and stored != path and _is_gzip(stored):
+    if (stored := stored_path(path)) != path and _is_gzip(stored):
         return io.BufferedReader(_Unzipped(stored))
     if is_packed(stored) or stored != path:
         return io.BufferedReader(_Text(stored, is_packed=True))
@@ -96,12 +98,10 @@ def _is_gzip(path: Path) -> bool:
     return len(head) == 4 and head[:3] == _MAGIC[:3] and not head[3] & _MAGIC[3]
 
 
-class _Unzipped(io.RawIOBase):
-    """The text of a run's file that the user has compressed."""
+class _Reader(io.RawIOBase, Generic[_File]):
+    """Reads from another file, and closes it."""
 
-    def __init__(self, path: Path) -> None:
-        self.name = str(path)
-        self._file = gzip.GzipFile(path)
+    _file: _File
 
     def readable(self) -> bool:
         return True
@@ -113,6 +113,14 @@ class _Unzipped(io.RawIOBase):
         if hasattr(self, "_file"):
             self._file.close()
         super().close()
+
+
+class _Unzipped(_Reader[gzip.GzipFile]):
+    """The text of a run's file that the user has compressed."""
+
+    def __init__(self, path: Path) -> None:
+        self.name = str(path)
+        self._file = gzip.GzipFile(path)
 
     def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
         with self._as_os_error():
@@ -131,7 +139,7 @@ class _Unzipped(io.RawIOBase):
             raise OSError(errno.EINVAL, what, self.name) from None
 
 
-class _Text(io.RawIOBase):
+class _Text(_Reader[io.FileIO]):
     """The text of a file that may grow, and may be compressed while it is open."""
 
     def __init__(self, path: Path, *, is_packed: bool) -> None:
@@ -140,17 +148,6 @@ class _Text(io.RawIOBase):
         self._position = 0
         self._file = io.FileIO(path)
         self._blocks = _Blocks(path, self._file.fileno()) if is_packed else None
-
-    def readable(self) -> bool:
-        return True
-
-    def seekable(self) -> bool:
-        return True
-
-    def close(self) -> None:
-        if hasattr(self, "_file"):
-            self._file.close()
-        super().close()
 
     def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
         if whence != os.SEEK_SET:

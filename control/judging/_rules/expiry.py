@@ -110,10 +110,8 @@ def add_ages(results: Results, facts: Facts) -> Results:
     invalid = [name for name, one in results.items() if one.verdict is Verdict.INVALID]
     if (lifetimes := facts.lifetimes) is None or lifetimes.is_stated or not invalid:
         return results
-    keys, born_ns = (
-        {one.key for name in invalid for one in results[name].findings},
-        dict[str | None, int](),
-    )
+    keys = {one.key for name in invalid for one in results[name].findings}
+    born_ns: dict[str | None, int] = {}
     for op in of_keys(facts.events._batches, keys - {None}):
         born_ns.setdefault(op.key, op.time)
     times_ns = {op.index: op.time for op in facts.named.ops}

@@ -53,7 +53,7 @@ class Survey:
             self.see(operation)
 
     def see_events(self, ops: Sequence[Op]) -> None:
-        """Take the next events, of which only those of the nemesis matter."""
+        """Take the next events. Only the nemesis events are used."""
         if of_nemesis := [op for op in ops if op.process == NEMESIS]:
             self.overview.remarks += remarks_in(of_nemesis)
             self.overview.moves_played += sum(number_of(op) is not None for op in of_nemesis)

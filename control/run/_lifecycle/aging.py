@@ -37,10 +37,8 @@ def watch_aging(
 
     `wait` lets seconds pass, and returns False if the run was stopped meanwhile.
     """
-    lifetimes, by_key = (
-        Lifetimes(scenario, faults, history.phases, [*remarks_in(history.ops)]),
-        history.operations_by_key(),
-    )
+    lifetimes = Lifetimes(scenario, faults, history.phases, [*remarks_in(history.ops)])
+    by_key = history.operations_by_key()
     lives = [
         (0 if key is None else by_key[key][0].invoke.time, ended(failure).time)
         for key, failure in failures_in(scenario, history).items()
