@@ -6,8 +6,10 @@ Otherwise the run would continue, and its logs would only be checked at the end.
 from collections.abc import Callable
 from typing import Final
 
+from labrys.checkers._support.reads import is_of_run
 from labrys.checkers.checker import Evidence
-from labrys.checkers.live.long_history import LongHistory
+from labrys.checkers.history import History
+from labrys.checkers.live.long_history import LongHistory, is_long
 from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.verdict import Verdict
 from labrys.control.nemesis.ledger import read_ledger
@@ -46,12 +48,16 @@ class EarlyCrashes:
         self._due_restarts = restarts + 1 + restarts // _LOOKS_PER_DOUBLING
         if scenario.spec.no_invariants or not (logs := stage._logs_so_far()):
             return None
-        history = self._recorded()
         own = (each for each in scenario.system.checkers() if isinstance(each, LogPatterns))
+        checker, history = next(own, LogPatterns()), self._recorded()
+        # A user's subclass may read any operation, so a part of the history could mislead it.
+        if not is_of_run(checker) and is_long(history.path):
+            return None
+        seen = history.beginning() if is_of_run(checker) else History(history)
         faults = read_ledger(self._directory.ledger)
         evidence = Evidence(
             faults, logs=logs, _started_at=stage.started_at, _operations=history.operations
         )
-        result = next(own, LogPatterns()).check(history.beginning(), evidence)
+        result = checker.check(seen, evidence)
         self.has_found = result.verdict is Verdict.INVALID
         return result.findings[0].message.partition("\n")[0] if self.has_found else None
