@@ -6,7 +6,7 @@ Figures take each operation once. What is judged as a whole gets portions that f
 import math
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from itertools import chain, islice
+from itertools import chain, islice, takewhile
 from pathlib import Path
 from typing import Final
 
@@ -60,7 +60,7 @@ class LongHistory(Events):
 
         With `broken`, lines that are no events are left out and noted there, by their numbers.
         """
-        count = count_of(path)
+        self._count = count = count_of(path)
         self.path = path
         self.file = EventFile(path, recorded_bytes=count.size_bytes)
         self.broken = broken
@@ -96,8 +96,29 @@ class LongHistory(Events):
             number += lines.count(b"\n")
 
     def _recent(self, time_ns: int) -> Sequence[Op]:
-        earlier = [each.first for each in self._places if each.time_ns < time_ns]
-        return [*self._since(max(earlier, default=0))]
+        return [*self._since(self._index_before(time_ns))]
+
+    def _index_before(self, time_ns: int) -> int:
+        """Return the index of an event that came shortly before this time."""
+        return max((each.first for each in self._places if each.time_ns < time_ns), default=0)
+
+    def during(self, since_ns: int, until_ns: int, indices: Collection[int]) -> History:
+        """See `Events`."""
+        ops = takewhile(lambda op: op.time <= until_ns, self._since(self._index_before(since_ns)))
+        return self.named_in_phases({*indices, *(op.index for op in ops)})
+
+    def outline(self) -> Sequence[Op]:
+        """See `Events`. The file is searched only once."""
+        if self._count.outline is None:
+            self._count.outline = [*super().outline()]
+        return self._count.outline
+
+    def in_portions(self) -> Iterator[History]:
+        """See `Events`. If one key has most of the operations, there is a single portion."""
+        try:
+            yield from self.portions()
+        except Unfit:
+            yield History(self)
 
     @property
     def ops(self) -> Iterable[Op]:

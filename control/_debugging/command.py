@@ -230,7 +230,7 @@ def _page(
     scenario = Scenario.of(spec)
     diagram = diagram_of(
         trace,
-        traced.read_history(),
+        traced._from_events(lambda all_: all_.during(trace.since_ns, trace.until_ns, focus.ops)),
         read_ledger(traced.ledger),
         nodes=spec.node_names,
         focus=focus,

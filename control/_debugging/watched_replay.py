@@ -3,11 +3,14 @@
 It runs in a temporary folder, so it adds no run and `latest` stays what it was.
 """
 
-from collections.abc import Callable, Iterator, Mapping
+import hashlib
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from typing import Any, Final, NamedTuple
 
+from labrys.checkers.history import encode_op
+from labrys.checkers.op import Op
 from labrys.control.errors import ClusterError, LabrysError
 from labrys.control.interruption import Interrupted, Interruption
 from labrys.control.nemesis.ledger import read_ledger
@@ -155,8 +158,16 @@ def _assert_no_new_error(run: RunDirectory, results: Mapping[str, Any]) -> None:
 def _before(run: RunDirectory, at_ns: int) -> object:
     """Return the history, the faults and the system calls of a run up to a time."""
     lives = read_digests(run.path)
+
+    def digest(events: Iterable[Op]) -> bytes:
+        hashed = hashlib.sha256()
+        for op in events:
+            if op.time < at_ns:
+                hashed.update(encode_op(op))
+        return hashed.digest()
+
     return (
-        [op for op in run.read_history().ops if op.time < at_ns],
+        run._from_events(digest),
         [event for event in read_ledger(run.ledger) if event.time < at_ns],
         [(each.node, mark) for each in lives for mark in each.marks if mark.at_ns < at_ns],
     )

@@ -28,6 +28,7 @@ from labrys.control.judging._failures.names import failures_of
 from labrys.control.judging.judge import EXIT_CODES
 from labrys.control.report._bug_report import BUG_REPORT, write_bug_report
 from labrys.control.run._diagnostics.supplies import assert_can_repeat
+from labrys.control.run._experiments.late_failures import can_be_loaded
 from labrys.control.run._experiments.listed import with_played_moves
 from labrys.control.run._experiments.real_moves import RealMoves
 from labrys.control.run._experiments.real_steps import RealSteps, control_of
@@ -50,11 +51,11 @@ _WITHIN_S: Final = 600.0
 
 
 def can_confirm(run: RunDirectory, env: str) -> bool:
-    """Whether a run is a simulated finding, and `env` has real processes."""
+    """Whether a run is a simulated finding whose steps can be listed, and `env` is real."""
     if env not in ENVIRONMENTS or not run.has_spec or backend_of(env).is_simulated:
         return False
     results = run.read_results() if backend_of(run.spec().env).is_simulated else None
-    return bool(results and failures_of(results))
+    return bool(results and failures_of(results)) and can_be_loaded(run)
 
 
 def confirm_and_print(

@@ -1,6 +1,7 @@
 """`labrys export`: a run in the formats of other tools, as its report, or as a bug report."""
 
 import shlex
+from collections.abc import Iterable, Iterator
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -8,18 +9,22 @@ from typing import Final
 import click
 import msgspec
 
+from labrys.checkers.formats._streaming.spool import in_batches
 from labrys.checkers.formats.jepsen_edn import jepsen_lines
-from labrys.checkers.history import History, HistoryError
+from labrys.checkers.history import HistoryError
+from labrys.checkers.live._large.events import Events, events_of
+from labrys.checkers.live._large.search import of_keys
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.judging.file_run import HistoryFile
 from labrys.control.report._bug_report.document import bug_report, report_of
 from labrys.control.report.page import file_page, report_page
 from labrys.control.report.trace import trace
-from labrys.control.store.run_directory import RunDirectory, find_run, is_stream, write_atomically
+from labrys.control.store.run_directory import RunDirectory, _write_pieces, find_run, is_stream
 from labrys.control.store.run_files import read_run
 from labrys.control.stored_file import assert_no_link_in_run
 
 FORMATS: Final = ("edn", "trace", "html", "markdown")
+_PIECE_LINES: Final = 1_000
 
 
 def export_run(
@@ -39,69 +44,82 @@ def export_run(
         raise UsageError("--key: requires --format edn; the other formats show all keys")
     if _file is None:
         run = find_run(reference, runs_dir)
-        source, content = run.path, _CONTENT[form](run, key)
+        source = run.path
+        content = _edn(run, key) if form == "edn" else [_CONTENT[form](run)]
     else:
         run, source = None, Path(_file.names[0])
         if output is not None and output.resolve() in {Path(one).resolve() for one in _file.names}:
             raise UsageError(f"--output {output}: this would overwrite the history file itself")
         content = _file_content(_file, form, key)
     if output is None:
-        click.echo(content, nl=False)
+        for piece in content:
+            click.echo(piece, nl=False)
         return
     if not output.parent.is_dir():
         raise MachineError(f"cannot write {output}: there is no folder {output.parent}")
     assert_no_link_in_run(output.parent, "--output")
-    write_atomically(output, content)
+    size_bytes = 0
+
+    def counted() -> Iterator[bytes]:
+        nonlocal size_bytes
+        for piece in content:
+            size_bytes += len(piece)
+            yield piece
+
+    _write_pieces(output, counted())
     say = partial(click.echo, err=is_stream(output))  # which may be standard output
     recheck = _recheck(run, output, key) if run is not None and form == "edn" else None
     if as_json:
-        facts = {"run": str(source), "path": str(output), "format": form, "bytes": len(content)}
+        facts = {"run": str(source), "path": str(output), "format": form, "bytes": size_bytes}
         say(msgspec.json.encode({**facts, "recheck": recheck}))
         return
-    say(f"{output}: {len(content)} bytes")
+    say(f"{output}: {size_bytes} bytes")
     if recheck is not None:
         say(f"re-check   {recheck}")
 
 
-def _file_content(file: HistoryFile, form: str, key: str | None) -> bytes:
+def _file_content(file: HistoryFile, form: str, key: str | None) -> Iterable[bytes]:
     if form == "edn":
-        return _as_edn(file.history(), file.name, key)
+        return [*_as_edn(events_of(file.history()), file.name, key)]
     if form == "trace":
-        return msgspec.json.encode(trace(file.as_run())) + b"\n"
+        return [msgspec.json.encode(trace(file.as_run())) + b"\n"]
     if form == "markdown":
-        return report_of(file.as_run()).encode()
-    return file_page(file.as_run()).encode()
+        return [report_of(file.as_run()).encode()]
+    return [file_page(file.as_run()).encode()]
 
 
-def _edn(run: RunDirectory, key: str | None) -> bytes:
-    return _as_edn(run.read_history(), run.history, key)
+def _edn(run: RunDirectory, key: str | None) -> Iterable[bytes]:
+    """A short history is converted at once, so that an error in it leaves no partial output."""
+    pieces = run._from_events(lambda events: _as_edn(events, run.history, key))
+    return pieces if run._is_long() else [*pieces]
 
 
-def _as_edn(history: History, path: Path | str, key: str | None) -> bytes:
-    keys = history.operations_by_key()
-    if key is not None and key not in keys:
-        raise UsageError(f"--key {key}: {path} has no operation on this key")
+def _as_edn(events: Events, path: Path | str, key: str | None) -> Iterator[bytes]:
     try:
-        return "".join(f"{line}\n" for line in jepsen_lines(history.ops, key=key)).encode()
+        if key is not None and not any(op.is_client for op in of_keys(events._batches, [key])):
+            raise UsageError(f"--key {key}: {path} has no operation on this key")
+        ops = iter(events) if key is None else of_keys(events._batches, [key], with_nemesis=True)
+        for lines in in_batches(jepsen_lines(ops, key=key), _PIECE_LINES):
+            yield "".join(f"{line}\n" for line in lines).encode()
     except HistoryError as error:
         raise UsageError(f"{path}: {error}") from error
     except RecursionError as error:
         raise UsageError(f"{path}: a value is nested too deeply") from error
 
 
-def _trace(run: RunDirectory, key: str | None) -> bytes:
+def _trace(run: RunDirectory) -> bytes:
     return msgspec.json.encode(trace(read_run(run.path))) + b"\n"
 
 
-def _html(run: RunDirectory, key: str | None) -> bytes:
+def _html(run: RunDirectory) -> bytes:
     return report_page(run.path).encode()
 
 
-def _markdown(run: RunDirectory, key: str | None) -> bytes:
+def _markdown(run: RunDirectory) -> bytes:
     return bug_report(run.path).encode()
 
 
-_CONTENT: Final = {"edn": _edn, "trace": _trace, "html": _html, "markdown": _markdown}
+_CONTENT: Final = {"trace": _trace, "html": _html, "markdown": _markdown}
 
 
 def _recheck(run: RunDirectory, output: Path, key: str | None) -> str:
@@ -112,6 +130,8 @@ def _recheck(run: RunDirectory, output: Path, key: str | None) -> str:
     words = ["labrys", "check", str(output), "--format", "jepsen-edn", "--nil-read", "absent"]
     if run.has_spec:
         words += ["--workload", run._spec_unchecked().workload]
-    if key is None and None not in run.read_history().operations_by_key():
+    # The export has refused a history in which only some operations have a key.
+    first = run._from_events(lambda events: next((op for op in events if op.is_client), None))
+    if key is None and (first is None or first.key is not None):
         words.append("--keyed")
     return shlex.join(words)

@@ -25,7 +25,11 @@ from labrys.control.errors import UsageError
 from labrys.control.judging.judge import EXIT_CODES
 from labrys.control.report.text import reason
 from labrys.control.run._diagnostics.supplies import assert_can_repeat
-from labrys.control.run._experiments.listed import in_environment, with_played_moves
+from labrys.control.run._experiments.listed import (
+    in_environment,
+    with_listed_steps,
+    with_played_moves,
+)
 from labrys.control.run.command import run_and_print
 from labrys.control.run.versions import _changed, _installs_differ, _listed, _why
 from labrys.control.spec.spec import ENVIRONMENTS, Spec
@@ -50,7 +54,9 @@ def replay_and_print(reference: str, runs_dir: Path, env: str | None, *, as_json
         read_digests(run.path)  # a damaged file is refused before the run
     else:
         same = "the recorded moves are played again"
-        if spec.moves is None:
+        if spec.moves is None and spec.operations is None:
+            same = "faults start at their recorded times, and the long load is drawn anew"
+        elif spec.moves is None:
             same = "faults and operations start at their recorded times"
         say(f"{same}; the timing of threads and network will differ")
     before = run.read_results() or {}
@@ -140,9 +146,16 @@ def after_invalid(
 
 
 def as_recorded(run: RunDirectory, env: str) -> Spec:
-    """Return the test with the recorded faults and operations of a run, for `env`."""
+    """Return the test with the recorded faults and operations of a run, for `env`.
+
+    A long run has too many operations for a list, so its workload draws them again.
+    """
+    spec = run.spec()
+    if run._is_long():
+        drawn = {"operations": spec.operations, "rate": spec.rate}
+        return in_environment(msgspec.structs.replace(with_listed_steps(run, []), **drawn), env)
     recorded = msgspec.structs.replace(
-        run.spec(),
+        spec,
         faults=[],
         moves=None,
         fault_plan=faults_in(run),

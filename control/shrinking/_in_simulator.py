@@ -20,6 +20,7 @@ from labrys.control.interruption import Interruption, _Deadline
 from labrys.control.judging._failures.conclusion import from_current_folder
 from labrys.control.judging._failures.names import Failure, failures_of
 from labrys.control.run._experiments.cause_search import NoCause
+from labrys.control.run._experiments.late_failures import can_be_loaded, short_tests
 from labrys.control.run._experiments.listed import in_environment, with_played_moves
 from labrys.control.run._experiments.needed_faults import INTERRUPTED, borrow_cause, needs_in_words
 from labrys.control.run._experiments.runner import runner_for
@@ -37,6 +38,8 @@ from labrys.control.systems.file_names import is_file
 from labrys.control.temporary import temporary_folder
 
 _ROUNDS: Final = 2
+_ROUNDS_OF_PARTS: Final = 10
+"""A part of a long run meets other leaders and other timing than the run did."""
 _ROUNDS_OF_MOVES: Final = 3
 _SEEDS_OF_MOVES: Final = 4
 """In each round. The seed decides who wins each election, and a list is cheap to play."""
@@ -132,18 +135,27 @@ def simulated_twin(
 def _simulated_tests(run: RunDirectory, failure: Failure) -> Iterator[Spec]:
     """Yield the moves of a run, its recorded steps and its own test, with a few seeds each.
 
-    Raises UsageError.
+    Of a long run, parts are tried first. Raises UsageError.
     """
     spec = run.spec()
     with suppress(LabrysError):  # The run itself is still there to begin with.
         if (file := run.path / _REGRESSION).exists():
             yield resolve(read_spec(file))
-    tests = [as_recorded(run, SIM.env), in_environment(spec, SIM.env)]
-    if (listed := with_played_moves(run, SIM.env)) and isinstance(once := listed.moves, list):
+    listed, rounds = None, _ROUNDS
+    if run._is_long():
+        rounds = _ROUNDS_OF_PARTS
+        tests = [in_environment(each, SIM.env) for each in short_tests(run, failure)]
+    else:
+        tests = [as_recorded(run, SIM.env), in_environment(spec, SIM.env)]
+        listed = with_played_moves(run, SIM.env)
+    if listed and isinstance(once := listed.moves, list):
         repeated = replace(listed, moves=once * max(2, _MOVES // len(once)))
-        tests = [*[listed, repeated] * _SEEDS_OF_MOVES, tests[0]]
-    is_unwatched = spec.no_invariants or _needs_black_box(run, failure)
-    for turn in range(_ROUNDS_OF_MOVES if listed else _ROUNDS):
+        tests, rounds = [*[listed, repeated] * _SEEDS_OF_MOVES, tests[0]], _ROUNDS_OF_MOVES
+    is_real = not Scenario.of(spec).backend.is_simulated
+    is_unwatched = spec.no_invariants or (is_real and _needs_black_box(run, failure))
+    for turn in range(rounds):
         for place, each in enumerate(tests):
             number = turn * len(tests) + place if listed else turn
             yield replace(each, seed=(spec.seed or 0) + number, no_invariants=is_unwatched)
+    if is_real and run._is_long() and can_be_loaded(run):
+        yield replace(as_recorded(run, SIM.env), no_invariants=is_unwatched)

@@ -1,6 +1,7 @@
 """The size of a test, as it is compared and printed."""
 
-from collections.abc import Mapping, Sequence
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -8,15 +9,16 @@ import msgspec
 
 from labrys.checkers._promises.promise import Promise
 from labrys.checkers._support.final_phases import FINAL_WRITES, REREADS
-from labrys.checkers.history import FINAL, History, Operation
+from labrys.checkers.history import FINAL, MAIN, History, Operation
+from labrys.checkers.live._large.events import Events, events_of
 from labrys.checkers.text import counted
 from labrys.control.errors import LabrysError
 from labrys.control.nemesis.fault_plan import PlannedFault
 from labrys.control.run._experiments.promises import phases_of, promise_of
-from labrys.control.run._experiments.sightings import failure_of, sighting_of
+from labrys.control.run._experiments.sightings import failure_of, first_finding
 from labrys.control.run._experiments.work import counts_of
 from labrys.control.shrinking import smaller
-from labrys.control.shrinking.failure import Sighting, main_began_s
+from labrys.control.shrinking.failure import Sighting
 from labrys.control.spec.spec import Spec
 from labrys.control.store.plans import faults_in, time_limit_of
 from labrys.control.store.run_directory import RunDirectory
@@ -44,11 +46,15 @@ class Size(msgspec.Struct, frozen=True):
 
 def size_of_run(run: RunDirectory, sighting: Sighting) -> Size:
     """Return the size of a failed run. It counts the operations that its story accounts for."""
-    operations = _counted_operations(run.read_history(), sighting, promise_of(run))
-    spec = run.spec()
+    spec, promise = run.spec(), promise_of(run)
     if spec.fault_rounds is not None or spec.moves is not None:  # its time limit is far away
         spec = msgspec.structs.replace(spec, time_limit=time_limit_of(run))
-    return _size(spec, faults_in(run), operations, sighting.key)
+    faults = faults_in(run)
+    return run._from_events(
+        lambda events: _size(
+            spec, faults, _counted_operations(events, sighting, promise), sighting.key
+        )
+    )
 
 
 def size_of_spec(spec: Spec, key: str | None = None) -> Size:
@@ -64,22 +70,22 @@ def tries_text(count: int) -> str:
 def _size_of_failed(run: RunDirectory, results: Mapping[str, Any]) -> tuple[int, int]:
     """Return the faults and operations of a failed run, as `labrys shrink` would count them."""
     with suppress(LabrysError):  # A run whose steps cannot be listed is still a finding.
-        if (failure := failure_of(results)) and (sighting := sighting_of(failure, run, results)):
-            size = size_of_run(run, sighting)
+        if (failure := failure_of(results)) and (found := first_finding(failure, run, results)):
+            size = size_of_run(run, found[1])
             return size.faults, size.operations
     counts = counts_of(results)
     return sum(counts.faults.values()), counts.operations
 
 
 def _counted_operations(
-    history: History, sighting: Sighting, promise: Promise | None
-) -> list[Operation]:
+    history: History | Events, sighting: Sighting, promise: Promise | None
+) -> Iterator[Operation]:
     """Return the operations of a run, without the final checks that play no part in its failure.
 
     Final writes count only if they may have taken effect on the key of a failure that follows them.
     """
-    phase_of = phases_of(promise, history)
-    failed_ns = (main_began_s(history) + sighting.ended_s) * 1e9
+    events, phase_of = events_of(history), phases_of(promise, history)
+    failed_ns = (events.phases.began_ns.get(MAIN, 0) / 1e9 + sighting.ended_s) * 1e9
     fails_late = any(phase_of(call) in (FINAL_WRITES, REREADS) for call in sighting.ops)
 
     def counts(operation: Operation) -> bool:
@@ -89,19 +95,20 @@ def _counted_operations(
         is_before = operation.invoke.time < failed_ns and sighting.key in (None, operation.key)
         return fails_late and phase == FINAL_WRITES and is_before and not operation.is_fail
 
-    return [*filter(counts, history.operations)]
+    return filter(counts, events.operations())
 
 
 def _size(
     spec: Spec,
     faults: Sequence[PlannedFault],
-    operations: Sequence[Operation] | Sequence[PlannedOperation],
+    operations: Iterable[Operation] | Iterable[PlannedOperation],
     key: str | None,
 ) -> Size:
+    is_on_key = Counter(each.key == key for each in operations)
     return Size(
         faults=len(faults),
-        operations=len(operations),
-        on_key=None if key is None else sum(each.key == key for each in operations),
+        operations=is_on_key.total(),
+        on_key=None if key is None else is_on_key[True],
         nodes=spec.nodes,
         seconds=spec.time_limit,
     )

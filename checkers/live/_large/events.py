@@ -63,6 +63,14 @@ class Events:
         """Yield the clients' operations in order of invocation. Raises HistoryError."""
         return operations_of(chain.from_iterable(self._batches()))
 
+    def outline(self) -> Sequence[Op]:
+        """Return the events of the nemesis, and enough others to tell when the clients stopped."""
+        return search.outline(self._batches)
+
+    def in_portions(self) -> Iterator[History]:
+        """Yield all operations of some keys at a time."""
+        yield History(self._ops)
+
     def beginning(self) -> History:
         """Return the first events."""
         return History(islice(self, _BEGINNING_EVENTS))
@@ -71,6 +79,16 @@ class Events:
         """Return the operations with these events alone."""
         found = search.with_partners(self._batches, indices)
         return History((op for op in found if op.is_client), monotonic=False)
+
+    def named_in_phases(self, indices: Collection[int]) -> History:
+        """Return the same, with the marks of the phases and the named events of the nemesis."""
+        ops = {op.index: op for op in self.phases.marks}
+        ops |= {op.index: op for op in search.with_partners(self._batches, indices)}
+        return History((ops[index] for index in sorted(ops)), monotonic=False)
+
+    def during(self, since_ns: int, until_ns: int, indices: Collection[int]) -> History:
+        """Return at least the operations with an event in this time, or with these events."""
+        return History(self._ops)
 
 
 def events_of(history: History | Sequence[Op] | Events) -> Events:

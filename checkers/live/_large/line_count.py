@@ -35,6 +35,8 @@ class LineCount:
         self.lines = self.size_bytes = self.memory_bytes = 0
         self.marks: list[Op] = []
         self.places = [Place(0, 0, 0, 0)]
+        self.outline: list[Op] | None = None
+        """Kept for a finished history by whoever first needs it; see `Events.outline`."""
         self._last = b""
 
     def add(self, lines: bytes) -> None:

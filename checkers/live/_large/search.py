@@ -7,7 +7,7 @@ from typing import Final
 
 import msgspec
 
-from labrys.checkers.op import Op, OpType
+from labrys.checkers.op import NEMESIS, Op, OpType
 
 Batches = Callable[..., Iterable[Sequence[Op]]]
 """See `Events._batches`."""
@@ -36,14 +36,16 @@ def ends_of(lines: bytes) -> tuple[Op, Op] | None:
     )
 
 
-def of_keys(batches: Batches, keys: Collection[str | None]) -> Iterator[Op]:
-    """Yield the events of these keys, and the marks of the phases."""
+def of_keys(
+    batches: Batches, keys: Collection[str | None], *, with_nemesis: bool = False
+) -> Iterator[Op]:
+    """Yield the events of these keys, and the marks of the phases or all nemesis events."""
     running: set[int | str] = set()
 
     def is_wanted(lines: bytes) -> bool:
         if running or len(keys) > _WORDS_MAX:
             return True
-        return any(may_have(lines, word) for word in ("phase", *keys))
+        return any(may_have(lines, word) for word in (NEMESIS if with_nemesis else "phase", *keys))
 
     invoke = OpType.INVOKE
     for batch in batches(is_wanted):
@@ -56,6 +58,27 @@ def of_keys(batches: Batches, keys: Collection[str | None]) -> Iterator[Op]:
             elif op.type is invoke and op.key in keys:
                 running.add(op.process)
                 yield op
+
+
+def outline(batches: Batches) -> list[Op]:
+    """Return the events of the nemesis, each after the event before it, and the last event."""
+    found: list[Op] = []
+
+    def add(op: Op) -> None:
+        if found and op.is_client and found[-1].is_client:
+            found.pop()
+        found.append(op)
+
+    def is_wanted(lines: bytes) -> bool:
+        if may_have(lines, NEMESIS) or (ends := ends_of(lines)) is None:
+            return True
+        add(ends[1])
+        return False
+
+    for batch in batches(is_wanted):
+        for op in batch:
+            add(op)
+    return found
 
 
 def with_partners(batches: Batches, indices: Collection[int], *, skips: bool = True) -> list[Op]:

@@ -13,19 +13,21 @@ from labrys.control.store.plans import PlayedMove, faults_in, moves_in, operatio
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems._programs.fault_limits import READ_ONLY
 from labrys.control.systems.registry import faults_in_file_of, find_system
+from labrys.workloads.generator.operation_plan import PlannedOperation
 
 
-def with_listed_steps(run: RunDirectory) -> Spec:
+def with_listed_steps(run: RunDirectory, operations: list[PlannedOperation] | None = None) -> Spec:
     """Return the test that repeats a run, with its faults and operations as lists.
 
-    In the simulation that is the same run, up to the final reads.
+    In the simulation that is the same run, up to the final reads, unless only some `operations`
+    are given.
     """
     default = Spec()
     return replace(
         run.spec(),
         faults=[],
         fault_plan=faults_in(run),
-        operations=operations_in(run),
+        operations=operations_in(run) if operations is None else operations,
         time_limit=time_limit_of(run),
         # Fields that have no effect on lists.
         fault_timing=default.fault_timing,

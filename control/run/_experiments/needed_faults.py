@@ -23,7 +23,8 @@ from labrys.control.judging._failures.names import (
 )
 from labrys.control.report.page import write_report
 from labrys.control.run._experiments.cause import Needs
-from labrys.control.run._experiments.cause_search import CauseSearch, NoCause, variant_of
+from labrys.control.run._experiments.cause_search import TOO_LONG, CauseSearch, NoCause, variant_of
+from labrys.control.run._experiments.late_failures import can_be_loaded
 from labrys.control.run._experiments.listed import with_listed_steps
 from labrys.control.run._experiments.player import Player
 from labrys.control.run._experiments.runner import Runner, runner_for
@@ -112,6 +113,8 @@ def examinable(run: RunDirectory, name: str) -> tuple[dict[str, Any], Failure]:
         raise NoCause("the run has no stored violation with that name")
     if not backend_of(results["environment"]).is_simulated:
         raise NoCause("a run on real nodes cannot be repeated exactly")
+    if not can_be_loaded(run):
+        raise NoCause(TOO_LONG)
     return results, named[0]
 
 

@@ -5,6 +5,7 @@ from collections.abc import Callable
 from labrys.checkers._promises.promise import WRITES, Kind, Promise
 from labrys.checkers._support.final_phases import FINAL_WRITES
 from labrys.checkers.history import FINAL, History
+from labrys.checkers.live._large.events import Events, events_of
 from labrys.checkers.verdict import Finding
 from labrys.checkers.wording import ended
 from labrys.control.spec._scenario.scenario import Scenario
@@ -28,14 +29,14 @@ def needed_calls(promise: Promise, history: History, finding: Finding) -> set[in
     return broken | {op.call for op in history.operations if op.f in creates and op.key in keys}
 
 
-def phases_of(promise: Promise | None, history: History) -> Callable[[int], str]:
+def phases_of(promise: Promise | None, history: History | Events) -> Callable[[int], str]:
     """Return a function that gives the phase of a call.
 
     The final phase of a promise includes its final writes, which other workloads mark as a phase.
     """
     writes = {method.name for method in promise.of_kind(*WRITES)} if promise else set()
-    calls = (each.call for each in history.operations if each.f in writes)
-    first = next((call for call in calls if history.phases.of(call) == FINAL), None)
+    final = events_of(history)._of_phase(FINAL) if writes else ()
+    first = next((each.call for each in final if each.f in writes), None)
     if first is None:
         return history.phases.of
     return lambda call: FINAL_WRITES if call >= first else history.phases.of(call)

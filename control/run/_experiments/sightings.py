@@ -9,6 +9,7 @@ import msgspec
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import History
 from labrys.checkers.op import OpType
+from labrys.checkers.verdict import Finding
 from labrys.control.judging._failures.names import Failure, failures_of, findings_of
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run._experiments.listed import PinnedWorkers
@@ -44,23 +45,37 @@ def failure_of(results: Mapping[str, Any]) -> Failure | None:
     return next(iter(failures_of(results)), None)
 
 
-def sighting_of(failure: Failure, run: RunDirectory, results: Mapping[str, Any]) -> Sighting | None:
-    """Return the first occurrence of this failure in a run, or None."""
+def first_finding(
+    failure: Failure, run: RunDirectory, results: Mapping[str, Any], history: History | None = None
+) -> tuple[Finding, Sighting] | None:
+    """Return the first occurrence of this failure in a run, without its steps; or None.
+
+    A long history is not loaded for that.
+    """
     findings = [finding for each, finding in findings_of(results) if failure.is_shown_by(each)]
     if not findings:
         return None
-    history = run.read_history()
+    if history is None:
+        named = {op for each in findings for op in each.ops}
+        history = run._from_events(lambda events: events.named_in_phases(named))
     ended_s = partial(shown_s, run, results, history)
     first = min(findings, key=ended_s)
-    ops = {*first.ops, *first.data.get("alone", ())}
-    promise = promise_of(run)
-    needed = ops if promise is None else needed_calls(promise, history, first)
+    ops = tuple(sorted({*first.ops, *first.data.get("alone", ())}))
+    return first, Sighting(first.message.splitlines()[0], first.key, ended_s(first), ops)
+
+
+def sighting_of(failure: Failure, run: RunDirectory, results: Mapping[str, Any]) -> Sighting | None:
+    """Return the first occurrence of this failure in a run, or None."""
+    if not any(failure.is_shown_by(each) for each, _ in findings_of(results)):
+        return None
+    history, promise = run.read_history(), promise_of(run)
+    found = first_finding(failure, run, results, history)
+    assert found is not None, "the run shows the failure"
+    first, sighting = found
+    needed = {*sighting.ops} if promise is None else needed_calls(promise, history, first)
     evidence, writes = _planned(run, history, needed)
-    headline = first.message.splitlines()[0]
     waits = tuple(event for event in read_ledger(run.ledger) if event.at)
-    return Sighting(
-        headline, first.key, ended_s(first), tuple(sorted(ops)), evidence, writes, waits
-    )
+    return msgspec.structs.replace(sighting, evidence=evidence, writes=writes, waits=waits)
 
 
 def _planned(

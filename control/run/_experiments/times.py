@@ -1,6 +1,8 @@
 """Cuts and moves the times of a test whose faults and operations are lists."""
 
+from bisect import bisect_right
 from collections.abc import Callable
+from itertools import pairwise
 from typing import Final
 
 import msgspec
@@ -66,6 +68,19 @@ def without_span(spec: Spec, start_s: float, end_s: float) -> Spec:
         return at_s if at_s <= start_s else max(start_s, at_s - span_s)
 
     return _at_other_times(spec, moved, digits=9)
+
+
+def without_pauses(spec: Spec, longest_s: float) -> Spec:
+    """Return the test in which each longer time without any fault or operation has this length."""
+    ends_s, saved_s = [0.0], [0.0]
+    for start_s, end_s in pairwise(moments(spec)):
+        is_long = end_s - start_s > longest_s
+        if is_long and not any(it.at_s <= start_s < it.until_s for it in spec.fault_plan):
+            ends_s.append(end_s)
+            saved_s.append(saved_s[-1] + end_s - start_s - longest_s)
+    return _at_other_times(
+        spec, lambda at_s: at_s - saved_s[bisect_right(ends_s, at_s) - 1], digits=9
+    )
 
 
 def in_milliseconds(spec: Spec) -> Spec:

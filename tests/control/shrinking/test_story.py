@@ -73,5 +73,5 @@ def test_the_size_counts_the_listed_operations_including_a_failed_final_check():
     history, sighting = History(ops), Sighting("an assertion failed", None, 0.0, ops=(4,))
     listed, others = _of_interest(history, sighting, None)
     assert [each.call for each in listed] == [1, 4]
-    assert _counted_operations(history, sighting, None) == listed
+    assert [*_counted_operations(history, sighting, None)] == listed
     assert others == {}
