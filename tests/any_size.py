@@ -1,6 +1,7 @@
 """Judges each run of a test twice, once as a long history, and requires the same results."""
 
 import tempfile
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -50,4 +51,5 @@ def facts_of(spec, history: History, evidence, **more) -> Facts:
     """Return the facts of a run, for a test of a single rule."""
     survey = Survey(history.phases, spans=times_without_nodes(spec.node_names, evidence.faults))
     survey.see_all(history)
-    return Facts(spec, events.events_of(history), survey.overview, evidence, history, **more)
+    again = partial(judge._judge_part, history, evidence)
+    return Facts(spec, events.events_of(history), survey.overview, evidence, again, history, **more)

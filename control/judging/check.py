@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from labrys.control.spec.spec import Spec
     from labrys.control.store.run_directory import RunDirectory
 
+_TIMES_OWN_CHECK: Final = 4
 _LISTED_MAX: Final = 10
 _READING_CHARS_MAX: Final = 100
 _ERROR_CHARS_MAX: Final = 1_000
@@ -109,12 +110,24 @@ def _check_path(path: str, runs_dir: Path, reading: Reading) -> Checked:
     """Check a file or folder within the limits of memory and time."""
     if given_file(path) is not None:
         return _inputs.check_files([path], reading)
+    if reading._has_default_time:
+        seconds = max(reading.seconds, _TIMES_OWN_CHECK * _own_check_s(path, runs_dir))
+        reading = msgspec.structs.replace(reading, seconds=seconds)
 
     def check() -> Checked:
         with deadline(reading.seconds):
             return _check_folder(path, runs_dir, reading)
 
     return _inputs.within_limits(path, reading, check)
+
+
+def _own_check_s(path: str, runs_dir: Path) -> float:
+    """Return how long the check took when this run was made; 0 for any other folder."""
+    from labrys.control.store.run_directory import find_run
+
+    with suppress(UsageError, TypeError, ValueError):  # The check itself says what is wrong.
+        return float(find_run(path, runs_dir).stored_results().timings.get("check_s", 0))
+    return 0
 
 
 def _follow(path: str, runs_dir: Path, reading: Reading) -> tuple[Checked, bool]:

@@ -67,6 +67,8 @@ class Reading(msgspec.Struct, frozen=True):
     """Reports the assertions of a client that failed, if a workload is given."""
     _main: DataChecker | None = None
     """The workload's main checker, if `model` does not determine it."""
+    _has_default_time: bool = False
+    """Whether the user has not chosen `seconds`, so that a long run may take longer."""
 
     def _limits(self) -> Limits:
         """Return the limits of a check that begins now."""

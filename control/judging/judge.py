@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from labrys.checkers.run._preload import Preloaded
     from labrys.checkers.run.evidence import Recorded
     from labrys.checkers.run.liveness import NotRecovered
+    from labrys.control.judging._rules.facts import Part
     from labrys.control.judging.in_force import LineTime
     from labrys.control.spec._scenario.scenario import Scenario
     from labrys.control.spec.spec import Spec
@@ -224,7 +225,6 @@ def _judge_whole(
     say: Callable[[str], None] = lambda line: None,
 ) -> dict[str, CheckResult]:
     """Run the checkers of a run or a scripted test, and apply the rules to their results."""
-    from labrys.checkers._responses.calls_file import read_with_calls
     from labrys.checkers.live._large.events import events_of
     from labrys.checkers.run._preload import PreloadChecker, Preloaded
     from labrys.checkers.run.agreement import Agreement
@@ -254,20 +254,21 @@ def _judge_whole(
             history = restored(history, masking.Masker())
         results = _judge(checkers, history, evidence)
         survey.see_all(history)
-        whole_history = partial(History, history.ops)
+        judge_part = partial(_judge_part, history, evidence)
     else:
-        from labrys.control.judging._large.long_run import judge_long
+        from labrys.control.judging._large.long_run import judge_long, judge_long_part
 
         assert main is not None, "a long history has operations"
         with no_collection():
             results = judge_long(main, checkers[1:], history, evidence, survey, say)
-        whole_history = partial(read_with_calls, history.path)
+        judge_part = partial(judge_long_part, history, evidence)
     overview = survey.overview
     facts = Facts(
         spec,
         events_of(history),
         overview,
         evidence,
+        judge_part,
         of_history=[one.name for one in checkers if one.name in results and not is_of_run(one)],
         main=None if main is None else main.name,
         main_checker=main,
@@ -275,7 +276,6 @@ def _judge_whole(
         losses=losses,
         line_time=_line_time(evidence, started_at),
         checkers=checkers,
-        whole_history=whole_history,
         lifetimes=Lifetimes(scenario, faults, overview.phases, overview.remarks)
         if can_expire(scenario, faults)
         else None,
@@ -289,6 +289,12 @@ def _judge_whole(
         promise=promise,
     )
     return {name: _masked(result) for name, result in amended(results, facts).items()}
+
+
+def _judge_part(
+    history: History, evidence: Evidence, checker: Checker, part: "Part"
+) -> CheckResult:
+    return run_checker(checker, History(part(history.ops)), evidence)
 
 
 def _masked(result: CheckResult) -> CheckResult:

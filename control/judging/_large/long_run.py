@@ -16,10 +16,10 @@ from labrys.checkers._responses.calls_file import with_calls
 from labrys.checkers._responses.checker import Responses
 from labrys.checkers._support.reads import is_of_run
 from labrys.checkers._support.supplements import Supplement, is_needless
-from labrys.checkers.checker import Checker, DataChecker, Evidence, KeyChecker, run_checker
-from labrys.checkers.history import History, HistoryError
+from labrys.checkers.checker import Checker, DataChecker, Evidence, KeyChecker, judged, run_checker
+from labrys.checkers.history import History, HistoryError, Operation
 from labrys.checkers.linearizability.checker import Linearizable
-from labrys.checkers.live._large.pairing import OpenPairs
+from labrys.checkers.live._large.pairing import OpenPairs, operations_of
 from labrys.checkers.live._large.portions import Portions
 from labrys.checkers.live._large.sieve import sift
 from labrys.checkers.live.long_history import LongHistory
@@ -32,7 +32,7 @@ from labrys.control.errors import MachineError
 from labrys.control.forking import Died, forked_map
 from labrys.control.interruption import Interrupted
 from labrys.control.judging._large.progress import CheckProgress
-from labrys.control.judging._rules.facts import Results
+from labrys.control.judging._rules.facts import Part, Results
 from labrys.control.judging._rules.overview import Overview, Survey
 from labrys.control.judging.strategies import _judge_apart, judge_events
 
@@ -83,6 +83,29 @@ def judge_long(
         found = known.get(checker.name)
         results[checker.name] = found or run_checker(checker, passes.beginning, evidence)
     return results
+
+
+def judge_long_part(
+    history: LongHistory, evidence: Evidence, checker: Checker, part: Part
+) -> CheckResult:
+    """Run one checker on a part of a history, which is loaded only if the checker needs that."""
+
+    def operations() -> Iterator[Operation]:
+        return operations_of(part(history))
+
+    def judge(beginning: History) -> CheckResult:
+        if isinstance(checker, Measuring):
+            measure = checker.measure(evidence, history.phases)
+            for operation in operations():
+                measure.see(operation, history.phases.of(operation.call))
+            return measure.result()
+        if isinstance(checker, KeyChecker):
+            with suppress(Unfit), history._divided(part(history)) as portions:
+                return checker.check_portions(portions, evidence)
+        return judged(checker, History(part(with_calls(history, history.path))), evidence)
+
+    evidence = msgspec.structs.replace(evidence, _operations=operations)
+    return run_checker(_AsItFits(checker.name, judge), History(()), evidence)
 
 
 class _Passes:

@@ -8,7 +8,8 @@ becomes a note where an experiment has shown an expiry, and a question where non
 """
 
 import re
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any, Final
 
 import msgspec
@@ -17,9 +18,11 @@ from labrys.checkers import kinds
 from labrys.checkers._promises.kept import EVENTUALLY_WITHIN_S
 from labrys.checkers._promises.promise import Kind, Promise
 from labrys.checkers._support.final_phases import EXPIRY
-from labrys.checkers.checker import Checker, run_checker
+from labrys.checkers.checker import Checker
 from labrys.checkers.history import FINAL, FOREVER, MAIN, History, Operation
+from labrys.checkers.live._large.events import Events
 from labrys.checkers.live._large.search import of_keys
+from labrys.checkers.op import Op, OpType
 from labrys.checkers.run import evidence as _evidence
 from labrys.checkers.run import liveness as _liveness
 from labrys.checkers.run.assertions import Assertions
@@ -29,8 +32,8 @@ from labrys.checkers.run.stats import Stats
 from labrys.checkers.text import json_text
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 from labrys.checkers.wording import ended, key_name
-from labrys.control.judging._rules.facts import Facts, Results
-from labrys.control.judging._rules.lifetimes import Lifetimes, late_calls
+from labrys.control.judging._rules.facts import Facts, Part, Results
+from labrys.control.judging._rules.lifetimes import Lifetimes, first_late_calls
 from labrys.control.judging._rules.remarks import duration_text
 
 NAME: Final = EXPIRY
@@ -49,6 +52,9 @@ _HINT: Final = (
 _LAPSED_HINT: Final = "to test what happens after that, let the client log in again"
 _EXCUSED: Final = "nothing is wrong but what the expiry of data can explain"
 
+_Late = Mapping[str | None, int]
+"""By object: the first call that may have met it after it had expired."""
+
 
 def excuse_expiry(results: Results, facts: Facts) -> Results:
     """Judge again, without the operations that may have met expired data or credentials."""
@@ -57,15 +63,14 @@ def excuse_expiry(results: Results, facts: Facts) -> Results:
     ]
     if facts.lifetimes is None or not failed:
         return results
-    history = facts.whole_history()
-    lifetimes, doubtful = facts.lifetimes, facts.doubtful or {}
+    events, lifetimes, doubtful = facts.events, facts.lifetimes, facts.doubtful or {}
     expired = {**(facts.expired or {}), **doubtful}
     is_kept = lifetimes.aging is not None and not lifetimes.aging.has_expired
     goes_by_age = facts.expired is None or not (lifetimes.needs_control or is_kept)
-    lapse = _first_lockout(history, lifetimes)
+    lapse = _first_lockout(events.operations(), lifetimes)
     successors = {
         creation.key
-        for creation, first in reused_ids(history.operations, facts.promise)
+        for creation, first in reused_ids(events.operations(), facts.promise)
         if goes_by_age and lifetimes.is_too_old(first.invoke.time, ended(creation).time)
     }
 
@@ -75,17 +80,17 @@ def excuse_expiry(results: Results, facts: Facts) -> Results:
         is_too_old = goes_by_age and lifetimes.is_too_old(born_ns, ended(one).time)
         return is_too_old or _is_locked_out(one, lapse, lifetimes)
 
-    late = late_calls(history, is_late)
-    late -= _calls_of_stuck_jobs(history, facts.promise, late)
+    late: dict[str | None, int] = {}
+    for portion in events.in_portions():
+        cuts = first_late_calls(portion, is_late)
+        stuck = _keys_of_stuck_jobs(portion, facts.promise, cuts)
+        late |= {key: cut for key, cut in cuts.items() if key not in stuck}
     if not late:
         return results
-    old = {one.key for one in history.operations if one.call in late}
     # Operations without a key may concern any object, unless marked methods promise otherwise.
-    is_all_old = None in old and facts.promise is None
-    while_young = _without(history, late)
-    of_young = _without(
-        history, {one.call for one in history.operations if is_all_old or one.key in old}
-    )
+    is_all_old = None in late and facts.promise is None
+    while_young = partial(_without, lambda invoke: _is_late(invoke, late))
+    of_young = partial(_without, lambda invoke: is_all_old or invoke.key in late)
     amended = dict(results)
     for checker in (each for each in facts.checkers if each.name in failed):
         found = results[checker.name]
@@ -94,14 +99,14 @@ def excuse_expiry(results: Results, facts: Facts) -> Results:
                 checker, while_young, of_young, facts, is_lapsed=bool(lapse)
             )
         elif checker.name in _OF_OUTCOMES:
-            again = (run_checker(checker, each, facts.evidence) for each in (while_young, of_young))
+            again = (facts.judge_part(checker, each) for each in (while_young, of_young))
             if lapse or any(each.verdict is Verdict.VALID for each in again):
                 amended[checker.name] = _excused(found)
-    amended |= _of_final_phase(results, history, old, is_lapsed=lapse is not None)
+    amended |= _of_final_phase(results, events, late, is_lapsed=lapse is not None)
     excused = [results[name] for name in failed if amended[name].verdict is Verdict.VALID]
     is_passed = all(one.verdict is not Verdict.INVALID for one in amended.values())
     if expired or (excused and is_passed and (lapse or not lifetimes.is_stated)):
-        amended[NAME] = _note(excused, history, late, lifetimes, lapse, facts)
+        amended[NAME] = _note(excused, late, lifetimes, lapse, facts)
     return amended
 
 
@@ -156,34 +161,44 @@ def reused_ids(
     """
     methods = promise.methods if promise is not None else {}
     first_with: dict[str, Operation] = {}
-    for one in operations:
+    for one in operations if any(each.returns_id for each in methods.values()) else ():
         has_id = one.is_ok and one.f in methods and methods[one.f].returns_id
         if has_id and (first := first_with.setdefault(json_text(one.value), one)) is not one:
             yield one, first
 
 
-def _calls_of_stuck_jobs(history: History, promise: Promise | None, late: set[int]) -> set[int]:
-    """Return the calls on objects whose condition never held, and was overdue in their youth.
+def _keys_of_stuck_jobs(history: History, promise: Promise | None, late: _Late) -> set[str | None]:
+    """Return the objects whose condition never held, and was overdue in their youth.
 
     Such an object has grown old only because labrys waited for it.
     """
     conditions = {method.name for method in promise.of_kind(Kind.EVENTUALLY)} if promise else ()
-    found: set[int] = set()
-    for operations in history.operations_by_key().values() if conditions else ():
+    found: set[str | None] = set()
+    for key, operations in history.operations_by_key().items() if conditions else ():
         for name in conditions:
             tries = [one for one in operations if one.f == name]
-            waits = (one for one in tries if history.phase_of(one.call) != MAIN)
-            young_ns = [one.invoke.time for one in waits if one.call not in late] or [0]
+            waits = (one.invoke for one in tries if history.phase_of(one.call) != MAIN)
+            young_ns = [op.time for op in waits if not _is_late(op, late)] or [0]
             is_overdue = young_ns[-1] - young_ns[0] >= EVENTUALLY_WITHIN_S * 1e9
             if is_overdue and not any(one.is_ok for one in tries):
-                found.update(one.call for one in operations)
+                found.add(key)
     return found
 
 
-def _without(history: History, calls: Collection[int]) -> History:
-    dropped = (one for one in history.operations if one.call in calls)
-    indices = {op.index for one in dropped for op in (one.invoke, ended(one))}
-    return History(op for op in history.ops if op.index not in indices)
+def _is_late(invoke: Op, late: _Late) -> bool:
+    return invoke.index >= late.get(invoke.key, FOREVER)
+
+
+def _without(is_dropped: Callable[[Op], bool], ops: Iterable[Op]) -> Iterator[Op]:
+    """Yield the events without the operations that have such an invocation."""
+    dropped: set[int | str] = set()
+    for op in ops:
+        if op.process in dropped:
+            dropped.remove(op.process)
+        elif op.is_client and op.type is OpType.INVOKE and is_dropped(op):
+            dropped.add(op.process)
+        else:
+            yield op
 
 
 def _excused(found: CheckResult) -> CheckResult:
@@ -191,16 +206,17 @@ def _excused(found: CheckResult) -> CheckResult:
 
 
 def _of_data(
-    checker: Checker, while_young: History, of_young: History, facts: Facts, *, is_lapsed: bool
+    checker: Checker, while_young: Part, of_young: Part, facts: Facts, *, is_lapsed: bool
 ) -> CheckResult:
     """Judge all objects while they were young, and then those that never grew old."""
-    early = run_checker(checker, while_young, facts.evidence)
+    early = facts.judge_part(checker, while_young)
     is_final = getattr(checker, "is_final", lambda finding: False)
     if early.verdict is Verdict.INVALID and (certain := tuple(filter(is_final, early.findings))):
         return msgspec.structs.replace(early, findings=certain)
-    if early.is_vacuous and not any(one.is_ok for one in while_young.operations):
+    young = (op for op in while_young(facts.events) if op.is_client)
+    if early.is_vacuous and not any(op.type is OpType.OK for op in young):
         return early
-    rest = run_checker(checker, of_young, facts.evidence)
+    rest = facts.judge_part(checker, of_young)
     if rest.verdict is Verdict.INVALID or not (
         rest.verdict is Verdict.VALID or rest.is_vacuous or is_lapsed
     ):
@@ -209,11 +225,10 @@ def _of_data(
 
 
 def _of_final_phase(
-    results: Results, history: History, old: Collection[str | None], *, is_lapsed: bool
+    results: Results, events: Events, old: Collection[str | None], *, is_lapsed: bool
 ) -> Results:
     """Accept final reads and writes that failed because their objects were gone."""
-    final = [one for one in history.operations if history.phase_of(one.call) == FINAL]
-    refused = [one for one in final if not one.is_ok]
+    refused = [one for one in events._of_phase(FINAL) if not one.is_ok]
     gone = {one.key for one in refused if one.key in old and looks_gone(one)}
     is_all_gone = bool(refused) and all(one.key in gone for one in refused)
     amended: Results = {}
@@ -249,19 +264,23 @@ def _is_locked_out(operation: Operation, lapse: Operation | None, lifetimes: Lif
     return lifetimes.is_much_later(operation.invoke.time) and _says(_CREDENTIALS, operation)
 
 
-def _first_lockout(history: History, lifetimes: Lifetimes) -> Operation | None:
+def _first_lockout(operations: Iterable[Operation], lifetimes: Lifetimes) -> Operation | None:
     """Return the operation from which on the clients' own credentials were refused, if any."""
-    served = max((one.call for one in history.operations if one.is_ok), default=-1)
-    rest = [one for one in history.operations if one.call > served]
-    refused = [one for one in rest if _is_locked_out(one, None, lifetimes)]
-    is_lapsed = 2 * len(refused) > len(rest) and len({one.key for one in refused}) > 1
-    return refused[0] if is_lapsed else None
+    first, refused, others, has_other_key = None, 0, 0, False
+    for one in operations:
+        if one.is_ok:
+            first, refused, others, has_other_key = None, 0, 0, False
+        elif _is_locked_out(one, None, lifetimes):
+            first, refused = one if first is None else first, refused + 1
+            has_other_key |= one.key != first.key
+        else:
+            others += 1
+    return first if refused > others and has_other_key else None
 
 
 def _note(
     excused: Sequence[CheckResult],
-    history: History,
-    late: Collection[int],
+    late: _Late,
     lifetimes: Lifetimes,
     lapse: Operation | None,
     facts: Facts,
@@ -277,11 +296,11 @@ def _note(
         says = f"the clients' credentials were refused after {after}: {error_code(ended(lapse))}"
         return CheckResult(Verdict.VALID, says, _LAPSED_HINT, data=data)
     findings = [each for one in excused if one.verdict is Verdict.INVALID for each in one.findings]
-    suspects = [one for one in history.operations if one.call in late]
+    suspects = _suspects(facts.events, late, findings, {*(doubtful or expired).values()})
     shown = [one for one in suspects if one.call == (doubtful or expired).get(one.key)]
     operation = shown[0] if shown else _showing(findings, suspects)
-    first = next(one for one in history.operations if one.key == operation.key)
-    age_s = lifetimes.between_ns(first.invoke.time, ended(operation).time) / 1e9
+    first = next(op for op in of_keys(facts.events._batches, [operation.key]) if op.is_client)
+    age_s = lifetimes.between_ns(first.time, ended(operation).time) / 1e9
     data |= {"key": operation.key, "age_s": round(age_s)}
     what = "data" if operation.key is None else key_name(operation.key)
     change = (
@@ -299,6 +318,25 @@ def _note(
         return CheckResult(Verdict.UNKNOWN, says, _HINT, data=data, cause=Cause.AMBIGUOUS)
     says = f"{change}; {why}, so this is not counted as a bug"
     return CheckResult(Verdict.VALID, says, _HINT, data=data)
+
+
+def _suspects(
+    events: Events, late: _Late, findings: Sequence[Finding], calls: Collection[int]
+) -> list[Operation]:
+    """Return the late operations that these findings or calls may point to, the first one that
+    did not succeed, and the last one."""
+    keys = {each.key for each in findings} - {None}
+    named = {*calls, *(index for each in findings for index in (*each.ops, each.moment))}
+    found: list[Operation] = []
+    last, has_failure = [], False
+    for one in events.operations():
+        if _is_late(one.invoke, late):
+            is_first_failure = not (has_failure or one.is_ok)
+            has_failure |= is_first_failure
+            is_named = one.key in keys or one.call in named or ended(one).index in named
+            found += [one] if is_named or is_first_failure else []
+            last = [] if is_named or is_first_failure else [one]
+    return found + last
 
 
 def _showing(findings: Sequence[Finding], suspects: Sequence[Operation]) -> Operation:

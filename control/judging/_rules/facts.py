@@ -1,6 +1,6 @@
 """What the rules know about a run, apart from the results of its checkers."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 
 import msgspec
 
@@ -8,6 +8,7 @@ from labrys.checkers._promises.promise import Promise
 from labrys.checkers.checker import Checker, DataChecker, Evidence
 from labrys.checkers.history import History
 from labrys.checkers.live._large.events import Events
+from labrys.checkers.op import Op
 from labrys.checkers.run._facts.losses import PowerLoss
 from labrys.checkers.verdict import CheckResult
 from labrys.control.judging._rules.lifetimes import Lifetimes
@@ -17,6 +18,8 @@ from labrys.control.spec.spec import Spec
 
 Results = dict[str, CheckResult]
 """The result of each checker, by its name."""
+Part = Callable[[Iterable[Op]], Iterable[Op]]
+"""Yields some events of a history."""
 
 
 class Facts(msgspec.Struct, frozen=True):
@@ -27,6 +30,8 @@ class Facts(msgspec.Struct, frozen=True):
     """For a rule that needs more than the overview. A long run reads its file for each use."""
     overview: Overview
     evidence: Evidence
+    judge_part: Callable[[Checker, Part], CheckResult]
+    """Runs a checker again, on a part of the history."""
     named: History = History(())
     """The operations that violations name, and each node's last success. Only for explanations."""
     of_history: Sequence[str] = ()
@@ -39,8 +44,6 @@ class Facts(msgspec.Struct, frozen=True):
     losses: Sequence[PowerLoss] = ()
     line_time: LineTime = lambda node, line: None
     checkers: Sequence[Checker] = ()
-    whole_history: Callable[[], History] = lambda: History(())
-    """Returns the complete history. That of a long run takes much memory."""
     lifetimes: Lifetimes | None = None
     """The ages of the objects; None if no data may expire."""
     expired: Mapping[str | None, int] | None = {}

@@ -151,12 +151,20 @@ class Lifetimes:
 
 
 def late_calls(history: History, is_late: Callable[[int, Operation], bool]) -> set[int]:
-    """Return the operations that may have met an expired object, and later ones on it.
+    """Return the operations that may have met an expired object, and later ones on it."""
+    cuts = first_late_calls(history, is_late)
+    return {one.call for one in history.operations if one.call >= cuts.get(one.key, FOREVER)}
+
+
+def first_late_calls(
+    history: History, is_late: Callable[[int, Operation], bool]
+) -> dict[str | None, int]:
+    """Return the first of those for each object that has any.
 
     `is_late` gets the time at which the object was first used. What is left of each object's
     history ends at a moment when none of its operations runs.
     """
-    late: set[int] = set()
+    cuts: dict[str | None, int] = {}
     for key, operations in history.operations_by_key().items():
         born_ns = 0 if key is None else operations[0].invoke.time
         suspects = (one.call for one in operations if is_late(born_ns, one))
@@ -164,5 +172,5 @@ def late_calls(history: History, is_late: Callable[[int, Operation], bool]) -> s
             for one in reversed(operations):
                 if ended(one).index >= cut:
                     cut = min(cut, one.call)
-            late.update(one.call for one in operations if one.call >= cut)
-    return late
+            cuts[key] = cut
+    return cuts

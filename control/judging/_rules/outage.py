@@ -36,7 +36,7 @@ def excuse_loss_after_test(results: Results, facts: Facts) -> Results:
     if not facts.is_scripted or facts.main is None or facts.main_checker is None:
         return results
     found = results[facts.main]
-    ops = facts.whole_history().ops if found.verdict is Verdict.INVALID else ()
+    ops = [*facts.events] if found.verdict is Verdict.INVALID else ()
     ends = (n for n, op in enumerate(ops) if op.f == ENDED_IN_OUTAGE and op.process == NEMESIS)
     if (end := next(ends, None)) is None:
         return results

@@ -2,15 +2,20 @@
 
 import gzip
 import io
+import json
 import tarfile
 import zipfile
 from collections import Counter
+from contextlib import nullcontext
+from unittest.mock import Mock
 
 import pytest
+from click.testing import CliRunner
 from msgspec.structs import replace
 from tests.any_size import as_long
 from tests.checkers.played_run import NODES, SECOND, Played
 from tests.control.judging.flags import reading
+from tests.control.run.final_phase.ticket_runs import tickets_with
 
 from labrys.checkers.checker import Limits
 from labrys.checkers.formats import event_lines
@@ -21,9 +26,11 @@ from labrys.checkers.live._large import events, line_count, search
 from labrys.checkers.run._logs.marks import NO_CONTACT
 from labrys.checkers.run.liveness import NotRecovered
 from labrys.control._transcript import traffic
+from labrys.control.commands.cli import cli
 from labrys.control.errors import UsageError
 from labrys.control.interruption import Interruption
-from labrys.control.judging import judge
+from labrys.control.judging import check, judge
+from labrys.control.judging._large import long_run
 from labrys.control.judging._rules import unusual
 from labrys.control.judging.check import check_paths
 from labrys.control.run.inspect_runs import print_history
@@ -159,6 +166,40 @@ def test_a_run_whose_history_was_compressed_with_gzip(tmp_path, monkeypatch, cap
     packed.write_bytes(packed.read_bytes()[:-100])
     with pytest.raises(UsageError, match=r"history\.jsonl\.gz is damaged or cut off"):
         print_history(str(run.path), tmp_path, as_json=True, **filters)
+
+
+@pytest.mark.integration
+def test_a_run_whose_check_took_long_gets_more_time(tmp_path, monkeypatch):
+    run, limits_s = simulated(tmp_path).run, []
+    results = run.read_results()
+    run.write_results(results | {"timings": results["timings"] | {"check_s": 500}})
+    monkeypatch.setattr(check, "deadline", lambda seconds: nullcontext(limits_s.append(seconds)))
+    for flags in ((), ("--check-timeout", "300")):
+        assert CliRunner().invoke(cli, ["check", str(run.path), *flags]).exit_code == 0
+    assert limits_s == [2_000, 300]
+
+
+@pytest.mark.integration(needs="simulator")
+@pytest.mark.parametrize(
+    ("workload", "client", "lifetime_s", "verdict"),
+    [
+        ("counts", "Counts", 3, "valid"),
+        ("counts", "Counts", 1, "invalid"),
+        ("read-write", "Store", 3, "valid"),
+        ("read-write", "Store", 1, "invalid"),
+    ],
+)
+def test_a_stated_lifetime_excuses_the_same(
+    tmp_path, monkeypatch, workload, client, lifetime_s, verdict
+):
+    if verdict == "valid":  # Portions change the order in which invalid keys are listed.
+        monkeypatch.setattr(long_history, "_PORTION_BYTES", 20_000)
+    monkeypatch.setattr(long_run, "judge_long_part", spy := Mock(wraps=long_run.judge_long_part))
+    options = {"settings": json.dumps({"lifetime": lifetime_s}), "client": client}
+    fields = {"system": str(tickets_with(tmp_path, "keeps_data_s = 3")), "system_options": options}
+    fields |= {"nodes": 1, "workload": workload, "faults": [], "rate": 30, "time_limit": 6}
+    results = simulated(tmp_path, **fields).results
+    assert (results["verdict"], spy.called) == (verdict, True)
 
 
 @pytest.mark.parametrize("form", ["zip", "", "gz", "xz", "bz2"])
