@@ -1,7 +1,8 @@
 """The suite that the job of `labrys new --ci` runs."""
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from copy import deepcopy
 from pathlib import Path
 from typing import Any, Final
@@ -15,7 +16,7 @@ from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec._scenario.timing import patient_timeout_s
 from labrys.control.spec.spec import Spec, resolve
 from labrys.control.systems.file_names import is_file
-from labrys.control.systems.registry import SIMULATED, workloads_for
+from labrys.control.systems.registry import workloads_for
 from labrys.workloads.registry import WORKLOADS
 
 _HEAD: Final = (
@@ -23,6 +24,9 @@ _HEAD: Final = (
 )
 _REGRESSION_TESTS: Final = "regressions/*.yaml"
 _TIME_LIMIT_S: Final = 30
+_FULL_SPEED_S: Final = 120
+_PRELOAD: Final = 110_000
+"""Many stores take their first snapshot after 100,000 writes."""
 _ROUNDS: Final = 14
 _ROUNDS_WITHIN_S: Final = 120
 _FAULTS: Final = ("partition", "kill", "pause")
@@ -55,8 +59,10 @@ def text(tested: Mapping[str, Any], defaults: Mapping[str, Any]) -> str:
     starts_containers = scenario.backend.uses_docker and not scenario.backend.is_attached
     # The simulation refuses some containers, and which ones is known only with their images.
     envs: tuple[str, ...] = () if starts_containers else ("sim", "netns", "local")
-    is_built_in = spec.system == SIMULATED and "env" not in defaults
-    if is_built_in:
+    is_cluster = spec.nodes > 1 and not scenario.is_application
+    may_choose = not starts_containers and "env" not in defaults
+    is_in_docker = is_cluster and may_choose and suits("env", "docker")
+    if is_in_docker:
         envs = ("sim", "docker")
     matrix = {
         "env": [env for env in envs if suits("env", env)],
@@ -90,7 +96,8 @@ def text(tested: Mapping[str, Any], defaults: Mapping[str, Any]) -> str:
             faults["partition"] = {"optional": True}
             together.remove("partition")
         parts["include"] += _faults_that_meet(faults, matrix, fields | test)
-    if starts_containers or is_built_in:
+    parts["include"] += _at_full_speed(scenario, matrix, fields | test, given)
+    if starts_containers or is_in_docker:
         parts["hunt"] = {**tested, "env": "docker"}
     elif suits("env", "sim"):
         parts["hunt"] = {**tested}
@@ -112,6 +119,28 @@ def _faults_that_meet(
             continue
         # Without a copy, YAML would write the second test's faults as an alias.
         yield {**test, "faults": deepcopy(faults) if any(faults.values()) else ",".join(faults)}
+
+
+def _at_full_speed(
+    scenario: Scenario,
+    matrix: Mapping[str, Sequence[str]],
+    fields: Mapping[str, Any],
+    given: Collection[str],
+) -> Iterator[dict[str, Any]]:
+    """Yield one test on real nodes without pauses, from a full store if labrys can fill it."""
+    env = matrix.get("env", [fields.get("env", scenario.spec.env)])[-1]
+    if backend_of(env).is_simulated or "rate" in given:
+        return
+    # The nodes of an application may never talk to each other, and then a partition has no effect.
+    wanted = ("kill",) if scenario.is_application else ("partition", "kill")
+    faults = [kind for kind in matrix.get("faults", ()) if kind in wanted]
+    test: dict[str, Any] = {"name": "full", **({"env": env} if "env" in matrix else {})}
+    own: dict[str, Any] = {"faults": faults, "rate": "max", "time_limit": _FULL_SPEED_S}
+    own |= {"preload": _PRELOAD} if scenario.can_preload else {}
+    test |= {field: value for field, value in own.items() if field not in given}
+    with suppress(UsageError):
+        resolve({**fields, **test})
+        yield test
 
 
 def _survives_power(scenario: Scenario) -> bool:

@@ -20,7 +20,7 @@ from labrys.control.commands._ci.programs import Programs, programs_for
 from labrys.control.commands._ci.python_packages import INDEX_VARIABLE, REQUIREMENTS, packages_for
 from labrys.control.commands._ci.sources import Sources
 from labrys.control.commands._ci.trial import try_out
-from labrys.control.environments._backends.table import AUTO, NETNS
+from labrys.control.environments._backends.table import AUTO, DOCKER, NETNS
 from labrys.control.environments.docker import engine
 from labrys.control.errors import UsageError
 from labrys.control.spec._project import secret_options
@@ -136,6 +136,7 @@ _RUNNER_FOR_DOCKER: Final = """\
 # with the shell executor, using `tags`. The docker:dind service does not work.
 """
 _ENV_FILE: Final = re.compile(r"[\w./-]*\.env\b[\w.-]*")
+_BUILD: Final = "If your program needs a build, put its steps here, for example:"
 _EFFORT: Final = "--time-budget 45m --shrink 10m"
 _UNKNOWN: Final = Origin(
     "${LABRYS_SOURCE:?set it to the git URL or a wheel of labrys}",
@@ -239,6 +240,9 @@ def _needs_of(specs: Sequence[Spec], given: Collection[str], read: Collection[st
             *trial.doubts,
             *python.doubts,
             *programs.doubts,
+            *_doubts_about_docker(
+                specs, [*programs.debian, *(each.requirement for each in python.origins)]
+            ),
             *(
                 f"add a step to the CI job that pulls or builds {image}"
                 for image in images
@@ -252,6 +256,16 @@ def _needs_of(specs: Sequence[Spec], given: Collection[str], read: Collection[st
             *dict.fromkeys(doubt for spec in started for doubt in _doubts_about_images(spec)),
         ],
     )
+
+
+def _doubts_about_docker(specs: Sequence[Spec], installed: Sequence[str]) -> Iterator[str]:
+    """Yield a warning if nodes may use what the job installs only outside their containers."""
+    own = (spec for spec in specs if file_names.is_file(spec.system) and spec.env != AUTO)
+    if installed and any(Scenario.of(spec).backend is DOCKER for spec in own):
+        yield (
+            f"the test uses {', '.join(installed)}, but nodes in Docker have only what `install` "
+            "uploads; if they need more, change `docker` to `netns` in the suite"
+        )
 
 
 def _python_files(specs: Sequence[Spec]) -> list[Path]:
@@ -332,13 +346,15 @@ def _job(service: str, suite: Path, needs: _Needs) -> tuple[Path, str]:
     unset = [f'[ -n "${name}" ] || unset {name}' for name in needs.variables if service == "github"]
     command = f'labrys suite {suite} {_EFFORT} --seed "{_SEED[service]}"'
     command = _path_with(needs.programs.folders) + command
+    indent, _, step = _STEP[service].partition("-")
+    build = [f"{indent}# {_BUILD}", f"{indent}# -{step}make"]
     return path, text.format(
         python=f"{sys.version_info.major}.{sys.version_info.minor}",
         notes="".join(f"# {note}\n" for note in notes),
         runner=runner + _RUNNER_FOR_DOCKER * needs.docker,
         inside=inside,
         defaults=_DEFAULTS.format(folder=inside) if inside else "",
-        steps="\n".join([*steps, _step(service, [*unset, command], needs.variables)]),
+        steps="\n".join([*steps, *build, _step(service, [*unset, command], needs.variables)]),
     )
 
 

@@ -70,7 +70,8 @@ def test_job_fits_the_schema(project: Path, service: str, schema: str) -> None:
     ("words", "system", "envs", "step"),
     [
         ((), "raftkv", {"sim", "docker"}, "the shell executor"),
-        (("mydb",), "mydb.py", {"sim", "netns"}, "doctor --quiet netns"),
+        (("mydb",), "mydb.py", {"sim", "docker"}, "the shell executor"),
+        (("shop", "--app"), "shop.py", {"sim", "netns"}, "doctor --quiet netns"),
         (("mydb", "--image", "mine"), "mydb.py", {"docker"}, "docker build --tag mine ."),
         (("mydb", "--compose", "db.yaml"), "mydb.py", {"containers"}, "the shell executor"),
     ],
@@ -93,14 +94,49 @@ def test_the_suite_of_the_job_tests_what_was_named(
     assert {file.read_text().count(f"# Written by labrys {RELEASE}.") for file in written} == {1}
 
 
-@pytest.mark.parametrize(("words", "real"), [((), "docker"), (("mydb",), "netns")])
-def test_the_suite_of_a_cluster_lets_faults_meet_in_each_environment(project, words, real):
+@pytest.mark.parametrize("words", [(), ("mydb",)])
+def test_the_suite_of_a_cluster_lets_faults_meet_and_hunts_in_docker(project, words):
     assert new(*words, "--ci", "github") == 0
     (suite,) = project.glob("*-nightly.yaml")
     meeting = [cell.spec for cell in read_suite(suite).cells if cell.spec.pivots]
-    assert {spec.env for spec in meeting} == {"sim", real}
+    assert {spec.env for spec in meeting} == {"sim", "docker"}
     assert all({*spec.fault_kinds} == {"partition", "kill", "pause"} for spec in meeting)
-    assert yaml.safe_load(suite.read_text())["hunt"].get("env") == (None if words else "docker")
+    assert yaml.safe_load(suite.read_text())["hunt"]["env"] == "docker"
+
+
+@pytest.mark.parametrize(
+    ("words", "env", "preload", "faults"),
+    [
+        ((), "docker", 110_000, {"partition", "kill"}),
+        (("mydb",), "docker", 110_000, {"partition", "kill"}),
+        (("mydb", "--image", "mine"), "docker", 110_000, {"kill"}),
+        (("mydb", "--compose", "db.yaml"), "containers", 110_000, {"partition", "kill"}),
+        (("shop", "--app"), "netns", 0, {"kill"}),
+    ],
+)
+def test_one_test_of_the_suite_runs_at_full_speed(project, words, env, preload, faults):
+    Path("db.yaml").write_text("services: {a: {image: db}, b: {image: db}}")
+    assert new(*words, "--ci", "github") == 0
+    (suite,) = project.glob("*-nightly.yaml")
+    (full,) = (cell.spec for cell in read_suite(suite).cells if cell.spec.rate == "max")
+    assert (full.env, full.preload, {*full.fault_kinds}) == (env, preload, faults)
+
+
+@pytest.mark.parametrize("service", FILES)
+def test_a_job_has_a_place_for_the_build(project, service):
+    assert new("mydb", "--ci", service) == 0
+    text = re.sub(r"# (-.* make)\n", r"\1\n", FILES[service][0].read_text())
+    job = yaml.safe_load(text).get("labrys") or yaml.safe_load(text)["jobs"]["labrys"]
+    steps = job.get("script") or [step.get("run", "") for step in job["steps"]]
+    assert steps[steps.index("make") + 1].startswith("labrys suite")
+
+
+@pytest.mark.parametrize(("driver", "is_warned"), [("", False), ("import hypothesis\n", True)])
+def test_what_nodes_in_docker_may_lack_is_said(project, capsys, driver, is_warned):
+    assert new("mydb") == 0
+    Path("mydb.py").write_text(Path("mydb.py").read_text() + driver)
+    assert new("mydb", "--ci", "github") == 0
+    assert ("change `docker` to `netns`" in capsys.readouterr().out) == is_warned
 
 
 @pytest.mark.parametrize(
@@ -119,7 +155,8 @@ def test_the_suite_has_the_faults_that_the_system_must_survive(project, members,
     Path("store.py").write_text(without_data.replace("only_nodes = 1", added))
     assert new("store", "--ci", "github") == 0
     cells = read_suite(Path("store-nightly.yaml")).cells
-    assert all(cell.name.endswith("-1") for cell in cells), "a name has the number of nodes"
+    names = {cell.name for cell in cells} - {"full"}
+    assert all(name.endswith("-1") for name in names), "a name has the number of nodes"
     specs = [cell.spec for cell in cells]
     assert {kind for spec in specs for kind in spec.fault_kinds} == faults
     assert all(spec.env == "sim" for spec in specs if "power" in spec.fault_kinds)
