@@ -24,16 +24,24 @@ from benchmarks._measuring.rig import Labrys, rigs
 
 _OF_RAFTKV: Final = (
     *("register", "read-write", "set", "append", "counter", "list-append", "rw-register", "bank"),
-    *("unique-ids", "lock", "queue", "messages", "log", "watch", "mixed", "bookings"),
+    *("unique-ids", "lock", "queue", "mixed"),
 )
 _WALLETS: Final = f"--system {Path(__file__).with_name('nights') / 'wallets.py'}"
 CASES: Final = {name: f"--workload {name}" for name in _OF_RAFTKV} | {
     "promises": f"{_WALLETS} --workload asserted",
     "promises-model": f"{_WALLETS} --workload modelled",
-    "etcd-revisions": "--system etcd --workload revisions",
+    "revisions": "--system etcd --workload revisions",
+    "watch": "--system etcd --workload watch",
+    "log": "--system nats --workload log",
+    "messages": "--system rabbitmq --workload messages",
+    "bookings": "--system postgres --workload bookings",
 }
 _TRIAL_S: Final = 3
 _POLL_S: Final = 0.25
+
+
+class _NoRun(Exception):
+    """labrys has refused a case, for example because this machine lacks its system."""
 
 
 class Measured(NamedTuple):
@@ -62,7 +70,7 @@ def measure(rig: Labrys, case: str, seconds: float, folder: Path, *, has_faults:
         ended_s = time.time()
         out.seek(0), err.seek(0)
         if not (printed := out.read()):
-            sys.exit(f"{case}: {err.read().decode()}")
+            raise _NoRun(err.read().decode().strip())
     results = (facts := json.loads(printed))["results"]
     timings, counts = results["timings"], results["checkers"]["stats"]["data"]["main"]
     main_s = results["checkers"]["perf"]["data"]["seconds"]
@@ -89,6 +97,22 @@ def _memory_mib(words: bytes) -> float:
     return total_kib / 1024
 
 
+def _compare(
+    compared: Sequence[Labrys], case: str, operations: int, runs: Path, keep: Path | None
+) -> None:
+    """Print the rows of one case, today's first."""
+    trial = measure(compared[-1], case, _TRIAL_S, runs, has_faults=False)
+    seconds = operations / max(1, trial.operations) * _TRIAL_S
+    for rig in reversed(compared):
+        run = measure(rig, case, seconds, keep or runs, has_faults=True)
+        print(
+            f"| {case} | {rig.name} | {run.verdict} | {run.operations:,} | "
+            f"{run.main_s:.0f} s | {run.final_s:.1f} s | {run.after_s:.1f} s | "
+            f"{run.after_s / run.main_s:.2f} | {run.peak_mib:.0f} MiB |",
+            flush=True,
+        )
+
+
 def main(arguments: Sequence[str]) -> int:
     """Print a row for each case and version."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
@@ -105,15 +129,10 @@ def main(arguments: Sequence[str]) -> int:
         compared = rigs(given.before, Path(temporary))
         for case in given.cases:
             with tempfile.TemporaryDirectory(dir=temporary) as runs:
-                trial = measure(compared[-1], case, _TRIAL_S, Path(runs), has_faults=False)
-                seconds = given.operations / max(1, trial.operations) * _TRIAL_S
-                for rig in compared:
-                    run = measure(rig, case, seconds, given.keep or Path(runs), has_faults=True)
-                    print(
-                        f"| {case} | {rig.name} | {run.verdict} | {run.operations:,} | "
-                        f"{run.main_s:.0f} s | {run.final_s:.1f} s | {run.after_s:.1f} s | "
-                        f"{run.after_s / run.main_s:.2f} | {run.peak_mib:.0f} MiB |"
-                    )
+                try:
+                    _compare(compared, case, given.operations, Path(runs), given.keep)
+                except _NoRun as error:
+                    print(f"{case}: {error}", file=sys.stderr)
     return 0
 
 

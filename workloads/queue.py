@@ -101,6 +101,8 @@ class QueueClient(KeyValueClient):
                 return op.value
             case "dequeue":
                 return self.take_out(name)
+            case "drain":
+                return self._take_all(name)
             case f:
                 raise ValueError(f"queue: unknown operation {f!r}")
 
@@ -113,16 +115,26 @@ class QueueClient(KeyValueClient):
 
         Raises DefiniteError `mismatch` if another client changed the queue meanwhile.
         """
-        try:
-            values = self.kv.get(name)
-        except IndefiniteError as error:  # it was only read, nothing was dequeued
-            raise DefiniteError(error.code, f"before the cas: {error.message}") from error
-        if not values:
+        if not (values := self._values(name)):
             return None
         if not isinstance(values, list):
             return values  # it was never enqueued, which the checker reports
         self.kv.cas(name, values, values[1:])
         return values[0]
+
+    def _take_all(self, name: str) -> list[Any]:
+        if not (values := self._values(name)):
+            return []
+        if not isinstance(values, list):
+            return [values]
+        self.kv.cas(name, values, [])
+        return values
+
+    def _values(self, name: str) -> Any:
+        try:
+            return self.kv.get(name)
+        except IndefiniteError as error:  # it was only read, nothing was dequeued
+            raise DefiniteError(error.code, f"before the cas: {error.message}") from error
 
 
 def main_ops(options: QueueOptions, concurrency: int) -> Source:
@@ -130,15 +142,21 @@ def main_ops(options: QueueOptions, concurrency: int) -> Source:
     return keyed_ops(options, concurrency, lambda key: QueueOps())
 
 
-def drain(options: QueueOptions, concurrency: int, recorded: Iterable[Op]) -> Source:
-    """Return the ops that empty the queues in `recorded`, each by one worker."""
+def drain(
+    options: QueueOptions, concurrency: int, recorded: Iterable[Op], *, _at_once: bool = False
+) -> Source:
+    """Return the ops that empty the queues in `recorded`, each by one worker.
+
+    With `_at_once`, an older queue first gets one operation that takes all of its values.
+    """
     keys = last_used(recorded)
 
-    def drain_of(place: int) -> Generator:
+    def drain_of(place: int) -> Source:
         dequeues = repeat(template("dequeue", key=keys[place]))
         if place < _PACED_KEYS:
             return UntilEmpty(delay(_PAUSE_S, dequeues))
-        return UntilEmpty(_PausedAtFailures(dequeues))
+        rest = UntilEmpty(_PausedAtFailures(dequeues))
+        return [template("drain", key=keys[place]), rest] if _at_once else rest
 
     def drains_of(thread: int) -> Source:
         return [*map(drain_of, range(thread, len(keys), concurrency))]

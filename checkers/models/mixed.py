@@ -227,11 +227,16 @@ def _parts_of(arguments: list[Any]) -> tuple[Any, ...]:
     if isinstance(key := arguments[0], str):
         return key, *map(json_text, arguments[1:])
     return tuple(
-        (word, key, "", f'["r",{json_text(key)},')
+        _read_of(key)
         if word == "r"
         else (word, key, json_text(value), json_text([word, key, value]))
         for word, key, value in arguments
     )
+
+
+@lru_cache(maxsize=1 << 10)
+def _read_of(key: str) -> tuple[str, str, str, str]:
+    return "r", key, "", f'["r",{json_text(key)},'
 
 
 def _values_in(result: str) -> set[str]:

@@ -45,7 +45,7 @@ def pack(data: ReportData) -> bytes:
         "labels": _odd_labels(ops),
     }
     body = b"".join(_planes(columns[name], widths[name]) for name in _NUMBERS)
-    return gzip.compress(msgspec.json.encode(head) + b"\n" + body, compresslevel=9, mtime=0)
+    return gzip.compress(msgspec.json.encode(head) + b"\n" + body, compresslevel=6, mtime=0)
 
 
 def unpack(packed: bytes) -> dict[str, Any]:

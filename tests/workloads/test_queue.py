@@ -1,6 +1,7 @@
 """The queue workload: what goes in comes out once, and the queues are drained at the end."""
 
 from collections import Counter
+from itertools import pairwise
 from typing import Any
 
 import msgspec
@@ -12,7 +13,8 @@ from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
 from labrys.workloads.client import DefiniteError, IndefiniteError
-from labrys.workloads.queue import QUEUE, QueueClient, QueueOptions
+from labrys.workloads.generator.simulate import simulate
+from labrys.workloads.queue import QUEUE, QueueClient, QueueOptions, drain
 
 TAKE = Op(type=OpType.INVOKE, process=1, f="dequeue", key="k")
 
@@ -48,6 +50,22 @@ def test_every_queue_is_empty_after_the_drain() -> None:
     run(store)
     assert len(store.values) > 4
     assert set(map(tuple, store.values.values())) == {()}
+
+
+@pytest.mark.parametrize(("outcome", "pause_ns"), [(OpType.OK, 0), (OpType.FAIL, 20_000_000)])
+def test_the_drain_of_an_old_queue_pauses_only_after_a_failure(outcome, pause_ns) -> None:
+    recorded = [msgspec.structs.replace(put(1), key=f"k{number}") for number in range(100)]
+    left = Counter({"k0": 50})
+
+    def store(op: Op) -> tuple[Op, int]:
+        left[op.key] -= 1
+        if left[op.key] < 0:
+            return msgspec.structs.replace(op, type=OpType.OK), 0
+        return msgspec.structs.replace(op, type=outcome, value=left[op.key]), 0
+
+    ops = simulate(drain(QueueOptions(), 2, recorded), clients=2, system=store)
+    times_ns = [op.time for op in ops if op.key == "k0" and op.type is OpType.INVOKE]
+    assert [later - earlier for earlier, later in pairwise(times_ns)] == [pause_ns] * 50
 
 
 class Careless(MemoryStore):

@@ -14,6 +14,9 @@ from labrys.checkers.live.register import Unfit
 from labrys.checkers.op import Op, OpType
 
 _BUFFERED_EVENTS: Final = 20_000
+_FEW_OBJECTS: Final = 10_000
+_CLEAN_PORTIONS: Final = 8
+"""If a checker leaves only a few objects in cycles, they are collected after this many portions."""
 _DEALT_KEYS: Final = 10_000
 """So many keys are dealt out in turn, so that few long ones do not meet; the others by a hash."""
 
@@ -55,13 +58,15 @@ class Portions:
         return len(self._places)
 
     def __iter__(self) -> Iterator[History]:
-        for places in self._places:
+        due = 0
+        for number, places in enumerate(self._places):
             events = chain.from_iterable(map(self._spool.get, places))
             history = History(events, monotonic=False, clients=self._clients)
             if history.operations:
                 yield history
             del history
-            gc.collect()  # which is off during a check
+            if number >= due:  # The collector is off during a check.
+                due = number + (1 if gc.collect() > _FEW_OBJECTS else _CLEAN_PORTIONS)
 
 
 def _divided(

@@ -20,7 +20,7 @@ from labrys.control.run._deployment.marked_checks import MarkedChecks
 from labrys.control.run._deployment.recap import Recap
 from labrys.control.run._deployment.unrecorded import Aside, again
 from labrys.control.spec._scenario.scenario import Scenario
-from labrys.workloads import generator
+from labrys.workloads import generator, queue
 from labrys.workloads._eventual.converging import ConvergingReads
 from labrys.workloads._final.reads import begins_at_checkpoint, needs_only_keys
 from labrys.workloads._final.writes import Writes
@@ -174,6 +174,8 @@ class FinalReads:
         wanted = {*keys}
         if wanted and None not in wanted and WORKLOADS.get(self._spec.workload) is self._workload:
             recorded = [op for op in recorded if op.key in wanted]
+        if self._workload is WORKLOADS[queue.QUEUE.name]:  # A user's client may not know `drain`.
+            return queue.drain(self._scenario.options, readers, recorded, _at_once=True)
         return self._workload.final_generator(self._scenario.options, readers, recorded)
 
     def _is_served_without_client(self, nodes: Sequence[str]) -> bool:

@@ -5,6 +5,10 @@ import json
 import pytest
 from tests.whole_runs import WholeRun, labrys
 
+from labrys.control.interruption import Interruption
+from labrys.control.run.lifecycle import run_test
+from labrys.control.spec.spec import resolve
+
 pytestmark = pytest.mark.integration
 
 
@@ -42,3 +46,19 @@ def test_a_rate_is_a_number_or_max():
     done = labrys("test", "--rate", "fast")
     assert done.returncode == 2
     assert "--rate fast: must be max, or a number above 0" in done.stderr
+
+
+@pytest.mark.parametrize(("bug", "verdict"), [(None, "valid"), ("cas-at-propose", "invalid")])
+def test_old_queues_are_emptied_at_once(tmp_path, bug, verdict):
+    fields = {"env": "sim", "nodes": 3, "seed": 1, "workload": "queue", "faults": [], "bug": bug}
+    fields |= {
+        "rate": 2_000,
+        "time_limit": 0.4,
+        "no_invariants": True,
+        "workload_options": {"ops_per_key": 12},
+    }
+    outcome = run_test(resolve(fields), tmp_path, interruption=Interruption(), say=lambda _: None)
+    assert outcome.results["checkers"]["total-queue"]["verdict"] == verdict
+    drains = [one for one in outcome.run.read_history() if one.f == "drain"]
+    assert all(one.is_ok for one in drains)
+    assert max(len(one.value) for one in drains) > 1
