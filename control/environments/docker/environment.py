@@ -37,6 +37,7 @@ from labrys.control.environments.archives import _unpack_file, _unpacking_script
 from labrys.control.environments.base import Output, check, on_nodes, output
 from labrys.control.environments.docker import engine
 from labrys.control.environments.docker._containers.images import images_of, mounted_in
+from labrys.control.environments.docker._containers.log_options import READABLE
 from labrys.control.environments.docker.node_image import ensure_image
 from labrys.control.environments.freeze_gate import Gate
 from labrys.control.environments.shell import BOOT, Link, Shell, program
@@ -207,8 +208,13 @@ class ContainerNodes:
             name=name,
             volumes=[_HOME],
             host_config=api.create_host_config(
-                init=True, tmpfs={"/run": "exec,mode=755"}, mounts=self._mounts.get(node), **host
+                init=True,
+                tmpfs={"/run": "exec,mode=755"},
+                mounts=self._mounts.get(node),
+                log_config=READABLE,
+                **host,
             ),
+            use_config_proxy=False,  # Their network reaches no proxy.
             **{"labels": engine.labels(self._run_dir, node), **more},
         )
         api.start(made["Id"])

@@ -15,11 +15,12 @@ from typing import Final
 
 from docker.models.containers import Container
 from docker.types import DriverConfig, Mount
+from docker.utils.config import load_general_config
 
 from labrys.control.environments.archives import pack
 from labrys.control.environments.base import check
 from labrys.control.environments.docker import engine, graft
-from labrys.control.environments.docker._containers.project import KEEPS_ALL
+from labrys.control.environments.docker._containers.log_options import keeping_all
 from labrys.control.environments.docker._supervisor import (
     LOG_VOLUME,
     ContainerSupervisor,
@@ -100,7 +101,7 @@ class ImagesEnvironment(Programs, DockerEnvironment):
         self.start_first(node, options, launch.argv, launch.data_dir)
 
     def _made(self, node: str, options: Sequence[str], command: Sequence[str]) -> Container:
-        options = _with_whole_log(options)
+        options = [*_without_proxies(), *_with_whole_log(options, self._containers[node])]
         container = self._created(node, [*options, *command])
         if "fuse" not in self._needs:
             return container
@@ -158,7 +159,15 @@ def ports(image: str) -> list[int]:
     return sorted(int(port.partition("/")[0]) for port in json.loads(found.strip() or "null") or ())
 
 
-def _with_whole_log(options: Sequence[str]) -> list[str]:
+def _without_proxies() -> list[str]:
+    """Return options that undo the proxies of Docker's configuration, which no node can reach."""
+    if not load_general_config().get("proxies"):
+        return []
+    names = [f"{scheme}_proxy" for scheme in ("http", "https", "ftp", "all")]
+    return [f"--env={name}=" for name in (*names, *map(str.upper, names))]
+
+
+def _with_whole_log(options: Sequence[str], machine: Container) -> list[str]:
     """Replace the options about logging, with which the engine could drop lines."""
     kept, words = [], iter(options)
     for word in words:
@@ -166,7 +175,7 @@ def _with_whole_log(options: Sequence[str]) -> list[str]:
             next(words, None)
         elif word.partition("=")[0] not in _OF_LOGGING:
             kept.append(word)
-    own = (f"--log-opt={name}={value}" for name, value in KEEPS_ALL.items())
+    own = (f"--log-opt={name}={value}" for name, value in keeping_all(machine).items())
     return [*kept, "--log-driver=json-file", *own]
 
 

@@ -10,12 +10,15 @@ image by hand (docker rmi).
 
 import fcntl
 import hashlib
+import json
 import os
 import platform
 import shutil
 import signal
 import subprocess
 import time
+import warnings
+from base64 import b64encode
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
@@ -24,9 +27,12 @@ from tempfile import TemporaryDirectory
 
 import docker
 import requests
+from docker.auth import load_config, resolve_authconfig
+from docker.credentials import StoreError
 from docker.errors import APIError, DockerException, ImageNotFound
 
 from labrys.control.environments import wheels
+from labrys.control.environments.docker._containers.log_options import READABLE
 from labrys.control.environments.docker.engine import connect, labels
 from labrys.control.errors import MachineError
 
@@ -157,7 +163,7 @@ def _ensure_base(client: docker.DockerClient, recipe: Path, work: Path, say: Say
         return base
     say(f"image: pulling {PULLED_BASE}")
     try:
-        client.images.pull(PULLED_BASE)
+        _pull(client)
         return PULLED_BASE
     except (DockerException, requests.RequestException) as error:
         say(f"image: cannot pull it ({_first_line(error)})")
@@ -167,6 +173,27 @@ def _ensure_base(client: docker.DockerClient, recipe: Path, work: Path, say: Say
     )
     _make_base(client, recipe, work, say)
     return MADE_BASE
+
+
+def _pull(client: docker.DockerClient) -> None:
+    """Pull the base, which is public, also if the user's credential helper does not work."""
+    try:
+        with warnings.catch_warnings(action="ignore"):  # The SDK warns of a missing helper.
+            login = resolve_authconfig(load_config(), None) or {}
+    except (DockerException, StoreError):
+        login = {}
+    client.images.pull(PULLED_BASE, auth_config=login)
+
+
+def _without_logins(client: docker.DockerClient, work: Path) -> None:
+    """Keep a build from asking the credential helpers: its base is there already.
+
+    The SDK would replace an empty configuration with the user's, so this one has a login for a
+    registry that cannot exist.
+    """
+    login = {"auth": b64encode(b"none:none").decode()}
+    (file := work / "config.json").write_text(json.dumps({"auths": {"labrys.invalid": login}}))
+    client.api.reload_config(str(file))
 
 
 def _make_base(client: docker.DockerClient, recipe: Path, work: Path, say: Say) -> None:
@@ -232,6 +259,7 @@ def _build(
     wheels.fetch(_python_of(client, base, work), context / "wheels", "image")
     say(f"image: building on {base}")
     told: list[str] = []
+    _without_logins(client, work)
     try:
         for step in client.api.build(
             path=str(context),
@@ -257,6 +285,7 @@ def _python_of(client: docker.DockerClient, base: str, work: Path) -> wheels.Pyt
             ["python3", "-c", wheels.WHICH_PYTHON],
             network_mode="none",
             remove=True,
+            log_config=READABLE,
             labels=labels(work),
         )
     except DockerException as error:

@@ -31,6 +31,7 @@ from labrys.control.environments.docker import compose, discovery, engine
 from labrys.control.environments.docker._containers import isolation, networks, project
 from labrys.control.environments.docker._containers import jobs as _jobs
 from labrys.control.environments.docker._containers import others as _others
+from labrys.control.environments.docker._containers.log_options import keeping_all_on
 from labrys.control.environments.docker._supervisor import (
     LOG_VOLUME,
     ContainerSupervisor,
@@ -265,7 +266,8 @@ class ContainersEnvironment(Programs, ContainerNodes):
         )
         isolation.announce(plan)
         model = isolation.with_copies(client, plan, image, labels, self._say)
-        model = self._prepared(project.one_each(model, cluster.folder), image)
+        model = project.one_each(model, cluster.folder, keeping_all_on(client, image, labels))
+        model = self._prepared(model, image)
         model = project.on_free_ports(model, networks.published_ports(client), self._say)
         try:
             compose.start(model, cluster.folder, labels)

@@ -7,6 +7,7 @@ from pathlib import PurePosixPath
 from typing import Any
 
 from labrys.control.environments.docker import engine
+from labrys.control.environments.docker._containers.log_options import READABLE
 from labrys.control.environments.docker.container import Program, Programs
 from labrys.control.environments.docker.environment import ContainerNodes
 from labrys.control.errors import ClusterError
@@ -30,6 +31,7 @@ def run_among(env: object, node: str, argv: Sequence[str], timeout_s: float) -> 
             pid_mode=f"container:{program.container.id}",
             network_mode="none",
             cap_add=["SYS_PTRACE"],
+            log_config=READABLE,
             labels=engine.labels(env._run_dir),
         )
         left.callback(helper.remove, v=True, force=True)

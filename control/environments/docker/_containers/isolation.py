@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import msgspec
 
 from labrys.control.environments.docker._containers import project
+from labrys.control.environments.docker._containers.log_options import READABLE
 from labrys.control.environments.docker.compose import Model, _project_name
 from labrys.control.errors import MachineError, UsageError
 
@@ -196,6 +197,7 @@ def with_copies(
                     Mount("/copy", copy),
                 ],
                 network_mode="none",
+                log_config=READABLE,
                 labels={**labels},
             )
             container.start()

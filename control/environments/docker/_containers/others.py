@@ -11,6 +11,7 @@ from docker.errors import APIError, ContainerError, DockerException
 from docker.models.containers import Container
 
 from labrys.control.environments.docker._containers import jobs
+from labrys.control.environments.docker._containers.log_options import READABLE
 from labrys.control.environments.docker.compose import _service_of
 from labrys.control.environments.docker.container import Program
 from labrys.control.environments.docker.discovery import _entry_of
@@ -89,6 +90,7 @@ def sockets_of(container: Container, image: str, labels: Mapping[str, str]) -> s
             network_mode=inside,
             labels={**labels},
             remove=True,
+            log_config=READABLE,
             **more,
         )
         return found.decode()

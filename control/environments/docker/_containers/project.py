@@ -12,11 +12,10 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, Final
 
+from labrys.control.environments.docker._containers.log_options import KEEPS_ALL
 from labrys.control.environments.docker.compose import Model, _entries, _project_name
 from labrys.control.environments.docker.discovery import _ENTRY
 
-KEEPS_ALL: Final = {"max-size": "1000g", "mode": "blocking"}
-"""The options of the logging driver json-file with which it drops no line."""
 NAMESPACES: Final = ("network_mode", "pid", "ipc")
 """What a service can have of another: `service:NAME` or `container:NAME`."""
 
@@ -26,7 +25,7 @@ def service_for(entry: str) -> str:
     return entry.removesuffix(":1").replace(":", ".")
 
 
-def one_each(model: Model, folder: Path) -> Model:
+def one_each(model: Model, folder: Path, log_options: Mapping[str, str] = KEEPS_ALL) -> Model:
     """Return the model with one service for each container, and with logs that can be read."""
     project, given = _project_name(model, folder), model["services"]
     entries = {name: _entries(name, service) for name, service in given.items()}
@@ -36,6 +35,7 @@ def one_each(model: Model, folder: Path) -> Model:
     for name, service in given.items():
         for entry in entries[name]:
             one = services[service_for(entry)] = _alone(service, entry, f"{project}-{name}")
+            one["logging"] = {"driver": "json-file", "options": {**log_options}}
             one |= {key: renamed[one[key]] for key in NAMESPACES if one.get(key) in renamed}
             if "volumes_from" in one:
                 one["volumes_from"] = [_of_service(each, own) for each in one["volumes_from"]]
@@ -88,7 +88,6 @@ def _alone(service: Model, entry: str, image: str) -> dict[str, Any]:
             del one["build"]
             one["pull_policy"] = "never"
     one["labels"] = {**(service.get("labels") or {}), _ENTRY: entry}
-    one["logging"] = {"driver": "json-file", "options": {**KEEPS_ALL}}
     return one
 
 

@@ -6,6 +6,7 @@ import subprocess
 import tomllib
 from collections.abc import Callable
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 import requests
@@ -190,3 +191,12 @@ def test_the_base_script_cleans_up_whatever_ends_it(
 
 def test_docker_stays_no_python_package() -> None:
     assert not (_REPO / "docker" / "__init__.py").exists()
+
+
+def test_the_base_is_pulled_without_a_login_if_the_credential_helper_is_broken(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "config.json").write_text('{"credsStore": "uninstalled"}')
+    monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
+    image._pull(client := Mock())
+    client.images.pull.assert_called_once_with(image.PULLED_BASE, auth_config={})
