@@ -10,6 +10,7 @@ change. Like `clock_page` this runs on the node, and uses only the standard libr
 
 import contextlib
 import ctypes
+import errno
 import os
 import struct
 import time
@@ -55,10 +56,11 @@ def change(
                 magic_and_generation = os.pread(memory.fileno(), HEAD.size, page)
                 _, generation = HEAD.unpack(magic_and_generation)
                 old = os.pread(memory.fileno(), _SLOT_BYTES, page + place_of_slot(generation))
-                holds_at_ns = now_ns() + _AHEAD_NS
-                new = settle(old, holds_at_ns)
-                os.pwrite(memory.fileno(), new, page + place_of_slot(generation + 1))
-                os.pwrite(memory.fileno(), HEAD.pack(MAGIC, generation + 1), page)
+                with _writable(pid, memory.fileno(), page):
+                    holds_at_ns = now_ns() + _AHEAD_NS
+                    new = settle(old, holds_at_ns)
+                    os.pwrite(memory.fileno(), new, page + place_of_slot(generation + 1))
+                    os.pwrite(memory.fileno(), HEAD.pack(MAGIC, generation + 1), page)
             reached += 1
         except (FileNotFoundError, ProcessLookupError):
             continue  # it has ended
@@ -67,6 +69,20 @@ def change(
     while now_ns() < holds_at_ns:
         time.sleep(0.001)
     return reached, reason
+
+
+def _writable(pid: int, memory: int, page: int) -> contextlib.AbstractContextManager[object]:
+    """Return a block in which the settings can be written.
+
+    Some kernels let only the tracer of a process write to its read-only memory.
+    """
+    try:
+        os.pwrite(memory, MAGIC, page)
+    except OSError as error:
+        if error.errno != errno.EIO:
+            raise
+        return _stopped(pid)
+    return contextlib.nullcontext()
 
 
 def place_of_slot(generation: int) -> int:

@@ -418,9 +418,30 @@ int main(void) {
 """
 
 
+_ONLY_FOR_TRACERS = f"""
+import errno, os, runpy
+write = os.pwrite
+
+def pwrite(file, *more):
+    with open(os.readlink(f"/proc/self/fd/{{file}}").replace("/mem", "/status")) as status:
+        if f"TracerPid:\\t{{os.getpid()}}\\n" not in status.read():
+            raise OSError(errno.EIO, "Input/output error")
+    return write(file, *more)
+
+os.pwrite = pwrite
+runpy.run_module({clock_page.__name__!r}, run_name="__main__")
+"""
+"""Imitates a kernel with CONFIG_PROC_MEM_FORCE_PTRACE."""
+_USUAL = ("-m", clock_page.__name__)
+
+
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="machine code for x86-64 only")
-@pytest.mark.parametrize("flags", [("-static",), ("-DGO",)], ids=["static", "go"])
-def test_clocks_of_a_program_that_asks_no_library(page, library, tmp_path, flags):
+@pytest.mark.parametrize(
+    ("flags", "start"),
+    [(("-static",), _USUAL), (("-DGO",), _USUAL), (("-static",), ("-c", _ONLY_FOR_TRACERS))],
+    ids=["static", "go", "strict kernel"],
+)
+def test_clocks_of_a_program_that_asks_no_library(page, library, tmp_path, flags, start):
     """Static binaries and Go programs ask the vDSO."""
     code = tmp_path / "code"
     code.write_bytes(shim.build_vdso())
@@ -429,7 +450,7 @@ def test_clocks_of_a_program_that_asks_no_library(page, library, tmp_path, flags
     subprocess.run(words, input=_AROUND_THE_LIBRARY, text=True, check=True)
 
     def set_clocks(**wanted):
-        tool = [sys.executable, "-m", clock_page.__name__, "set", str(page), str(code)]
+        tool = [sys.executable, *start, "set", str(page), str(code)]
         environ = preloaded(page, library)
         done = subprocess.run([*tool, json.dumps(wanted)], env=environ, capture_output=True)
         assert done.returncode == 0, done.stderr
