@@ -170,7 +170,7 @@ class TestEvery:
         self, name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         monkeypatch.setattr(long_history, "_PORTION_BYTES", 100_000)
-        monkeypatch.setattr(_portions, "gc", Mock())
+        monkeypatch.setattr(_portions, "gc", Mock(collect=lambda: 0))
         whole = run(Replicas(name, flaw="island"))
         for ops in (whole, whole[:250]):
             (tmp_path / "h").write_bytes(b"".join(encode_op(op) + b"\n" for op in ops))

@@ -61,7 +61,7 @@ def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(event_lines, "_PIECE_BYTES", 100)
     monkeypatch.setattr(spool, "_SORTED_AT_ONCE", 11)
     monkeypatch.setattr(portions, "_BUFFERED_EVENTS", 13)
-    monkeypatch.setattr(portions, "gc", Mock())  # it would take most of the time
+    monkeypatch.setattr(portions, "gc", Mock(collect=lambda: 0))  # it would take most of the time
 
 
 def verdicts(history: Recorded, path: Path) -> Iterator[tuple[str, Verdict]]:
