@@ -2,10 +2,10 @@
 
     python -m benchmarks.long_runs [--before COMMIT] [--operations N] [CASE ...]
 
-Each case is one node in a network namespace at `--rate max`, which is killed every 15 s. A trial of
-a few seconds sets the time limit, so the number of operations is only about N. "After" is the wall
-time of the final phase, the check and the report together. The memory is the peak of all processes
-of labrys.
+Each case is one node in a network namespace at `--rate max`, which is killed or paused every 15 s.
+A trial of a few seconds sets the time limit, so the number of operations is only about N. "After"
+is the wall time of the final phase, the check and the report together. The memory is the peak of
+all processes of labrys.
 """
 
 import argparse
@@ -36,6 +36,8 @@ CASES: Final = {name: f"--workload {name}" for name in _OF_RAFTKV} | {
     "messages": "--system rabbitmq --workload messages",
     "bookings": "--system postgres --workload bookings",
 }
+_ONLY_PAUSED: Final = ("log", "messages")
+"""After a kill, a single NATS server redelivers, and RabbitMQ may never serve a new queue again."""
 _TRIAL_S: Final = 3
 _POLL_S: Final = 0.25
 
@@ -58,8 +60,9 @@ class Measured(NamedTuple):
 def measure(rig: Labrys, case: str, seconds: float, folder: Path, *, has_faults: bool) -> Measured:
     """Run a case for this time."""
     words = f"{CASES[case]} --env netns --nodes 1 --rate max --seed 1 --time-limit {seconds:.1f}"
-    kills = f"kill --fault-interval 1 --fault-quiet {min(15, seconds / 2):.1f}"
-    words += f" --faults {kills if has_faults else 'none'}"
+    kind = "pause" if case in _ONLY_PAUSED else "kill"
+    faults = f"{kind} --fault-interval 1 --fault-quiet {min(15, seconds / 2):.1f}"
+    words += f" --faults {faults if has_faults else 'none'}"
     command = rig._command("test", *words.split(), "--runs-dir", str(folder))
     with tempfile.TemporaryFile() as out, tempfile.TemporaryFile() as err:
         peak_mib = 0.0
