@@ -1,9 +1,13 @@
 """A user's own binary runs in a container with its libraries, as it does on this machine."""
 
+import shutil
 import subprocess
+from pathlib import Path
 
 import pytest
 from tests.whole_runs import labrys
+
+from labrys.control.systems._programs import libraries, loaders
 
 SOURCES = {
     "inner.c": "int inner(void) { return 0; }",
@@ -65,3 +69,57 @@ def test_a_binary_runs_with_its_libraries(env, command, tmp_path, monkeypatch):
         *("--time-limit", "2", "--rate", "40", "--runs-dir", str(tmp_path / "runs")),
     )
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.integration(needs=("compiler", "docker"))
+def test_a_binary_runs_with_a_loader_that_the_nodes_lack(make_environment, tmp_path):
+    (tmp_path / "main.c").write_text("int main(void) { return 7; }")
+    shutil.copy(loaders.loader_of(Path("/bin/sh").read_bytes()), loader := tmp_path / "loader")
+    words = ("cc", "main.c", "-o", "server", f"-Wl,--dynamic-linker={loader}")
+    subprocess.run(words, cwd=tmp_path, check=True)
+    (env := make_environment("n1")).provision()
+    env.upload("n1", files := {"server": (tmp_path / "server").read_bytes()})
+    assert env.run("n1", f"{env.home('n1')}/server").code == 127
+    libraries.provide_libraries(env, "n1", files)
+    assert env.run("n1", f"{env.home('n1')}/server").code == 7
+
+
+@pytest.mark.integration(needs=("compiler", "docker"))
+def test_a_binary_gets_this_c_library_if_that_of_the_nodes_is_too_old(make_environment, tmp_path):
+    (tmp_path / "main.c").write_text(
+        "#include <math.h>\nint main(int count) { return sqrtf(49 * count); }"
+    )
+    subprocess.run(["cc", "main.c", "-o", "server", "-lm"], cwd=tmp_path, check=True)
+    (tmp_path / "old.map").write_text("GLIBC_1.0 { global: *; };")
+    words = (
+        "cc",
+        "-shared",
+        "-fPIC",
+        "-xc",
+        "/dev/null",
+        "-Wl,--version-script=old.map",
+        "-o",
+        "old",
+    )
+    subprocess.run(words, cwd=tmp_path, check=True)
+    (env := make_environment("n1")).provision()
+    env.upload("n1", files := {"server": (tmp_path / "server").read_bytes()})
+    env.upload("n1", {"old": (tmp_path / "old").read_bytes()})
+    # Python needs this library too, so only the program is to find the old one.
+    home = env.home("n1")
+    env.run("n1", f"mkdir {home}/older && mv {home}/old {home}/older/libm.so.6")
+    run = env.run
+    with_old = f"LD_LIBRARY_PATH={home}/older "
+    scripts = []
+
+    def recorded(node, script, **named):
+        scripts.append(script)
+        is_first_look = script.startswith("ldd") and len(scripts) == 1
+        return run(node, with_old + script if is_first_look else script, **named)
+
+    before = run("n1", "stat -Lc %i /lib/*/libc.so.6 /lib64/ld-linux*").out.split()
+    env.run = recorded
+    libraries.provide_libraries(env, "n1", files)
+    after = run("n1", "stat -Lc %i /lib/*/libc.so.6 /lib64/ld-linux*").out.split()
+    assert len({*before, *after}) == 4
+    assert run("n1", f"python3 -c 'import ssl' && {home}/server").code == 7
