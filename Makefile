@@ -40,7 +40,7 @@ ANEW := --clear
 endif
 endif
 
-.PHONY: demo check test integration collected lint lint-kernel types layers quick nightly lowest \
+.PHONY: demo check test integration collected lint lint-kernel types layers quick nightly lowest guest \
 	docs tools chromium compose actionlint base-image clean
 
 # `test-stamp` stands for the test dependencies, and `stamp` for the development tools too. They are
@@ -96,6 +96,22 @@ lowest: $(VENV)/stamp
 	$(BIN)/uv pip install --quiet --python $(LOWEST)/bin/python --resolution lowest-direct \
 		--only-binary :all: --editable '.[test]' 'httpx>=0.27'
 	$(call tests,$(LOWEST_TESTS))
+
+# Runs the README's commands and every kind of fault in a virtual machine, as ordinary users, with
+# these engines. It needs root and mmdebstrap; see tests/README.md.
+ENGINES ?= docker rootless podman
+GUEST   := build/guest
+guest: base-image
+	rm -rf $(GUEST)/source $(GUEST)/wheel && mkdir -p $(GUEST)/source
+	git ls-files -z | tar --create --null --files-from - | tar --extract --directory $(GUEST)/source
+	$(BIN)/pip wheel --quiet --no-deps --wheel-dir $(GUEST)/wheel $(GUEST)/source
+	$(BIN)/labrys doctor --quiet docker
+	PYTHON=$(abspath $(BIN))/python tests/guest/build $(GUEST) $(GUEST)/wheel/*.whl \
+		$$($(BIN)/python -c 'from labrys.control.environments.docker import node_image; print(node_image._tag())')
+	status=0; for engine in $(ENGINES); do \
+		user=$$([ $$engine = docker ] && echo member || echo user); \
+		timeout 3600 tests/guest/run $(GUEST) $$user "/mnt/tour $$engine" || status=1; \
+	done; exit $$status
 
 # Writes the site to build/site. A broken link or anchor is an error; see mkdocs.yml.
 docs: $(VENV)/stamp

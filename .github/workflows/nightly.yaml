@@ -119,6 +119,20 @@ jobs:
       - run: make tools
       - run: make nightly
 
+  guest:
+    name: make guest
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - name: Prerequisites of the virtual machine
+        run: |
+          sudo apt-get update
+          sudo apt-get install --yes python3-venv make gcc libc6-dev mmdebstrap debian-archive-keyring
+      - run: sudo make guest
+
   restricted:
     name: make test and make integration without user namespaces
     runs-on: ubuntu-24.04

@@ -1,0 +1,22 @@
+# Every kind of fault that raftkv has on real nodes, once. `upgrade` would need a second version.
+- {at_s: 0.5, hold_s: 1.5, kind: partition}
+- {at_s: 0.5, hold_s: 1.5, kind: slow-cpu, options: {targets: [[n2]]}}
+- {at_s: 3, hold_s: 1, kind: freeze, options: {targets: [[n1]]}}
+- {at_s: 5, hold_s: 2.5, kind: delay}
+- {at_s: 5, hold_s: 2.5, kind: loss}
+- {at_s: 8, hold_s: 1, kind: reset}
+- {at_s: 9, hold_s: 1, kind: clock, options: {targets: [[n1]], modes: [jump]}}
+- {at_s: 11, hold_s: 0.5, kind: pause, options: {targets: [[n3]]}}
+- {at_s: 12, hold_s: 2, kind: oom, options: {targets: [[n3]]}}
+- {at_s: 16, hold_s: 1, kind: kill, options: {targets: [[n2]]}}
+- {at_s: 19, hold_s: 2, kind: flap}
+- {at_s: 22, hold_s: 2, kind: bandwidth, options: {kbit_s: [8]}}
+- {at_s: 25, hold_s: 2, kind: silence}
+- {at_s: 28, hold_s: 2, kind: answers}
+- {at_s: 31, hold_s: 1, kind: leadership}
+- {at_s: 33, hold_s: 2, kind: disk, options: {targets: [[n1]], modes: [readonly]}}
+- {at_s: 38, hold_s: 1, kind: power, options: {targets: [[n2]]}}
+- {at_s: 42, hold_s: 2, kind: restart-storm, options: {targets: [[n3]]}}
+- {at_s: 46, hold_s: 1, kind: restart, options: {targets: [[n1]]}}
+- {at_s: 50, hold_s: 2, kind: membership}
+- {at_s: 56, hold_s: 1, kind: corrupt, options: {targets: [[n2]]}}
