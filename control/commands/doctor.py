@@ -33,6 +33,7 @@ def doctor(
 
     \b
     Example:  labrys doctor
+              labrys doctor docker          # builds the image, starts nodes, tries the faults
               labrys doctor netns --quiet && echo namespaces work
               labrys doctor --faults        # how each fault is injected, observed and undone
               labrys doctor local --faults  # those of programs written for Maelstrom

@@ -134,8 +134,8 @@ _OPTIONS: Final = (
         "--moves",
         type=int,
         metavar="N",
-        help="In sim, netns and docker: run the test as N short steps, called moves, as most seeds "
-        "of a hunt do. Each move isolates a different minority of the nodes. A move can end at a "
+        help="In sim, netns and docker: run the test as N short steps, called moves, as the hunt "
+        "of a cluster does. Each move isolates a different minority of the nodes. A move can end at a "
         "protocol event, or with a crash during a file operation. Clients send requests "
         "only when the response may have changed.",
     ),

@@ -72,7 +72,7 @@ def test(
     SPEC.yaml sets the same options as the flags; a flag overrides the file.
 
     \b
-    Example:  labrys test --workload register --faults partition,kill --time-limit 30
+    Example:  labrys test --env docker --faults partition,kill --time-limit 30
               labrys test --bug stale-read --faults partition   # does the test find the bug?
               labrys test --system ./mydb.py --faults all       # your own database
               labrys test --workload all --faults partition,kill

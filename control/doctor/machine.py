@@ -5,7 +5,8 @@ import platform
 import shutil
 import sys
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from functools import partial
 from pathlib import Path
 
 import click
@@ -17,6 +18,7 @@ from labrys.control.environments import registry as environments
 from labrys.control.environments._backends.table import DOCKER, LOCAL, NETNS, SIM, SSH, backend_of
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.nemesis import shim
+from labrys.control.nemesis.nemesis import PACKAGES, possible
 
 _ON_THIS_MACHINE = (NETNS.env, DOCKER.env)
 """The environments that are checked without being asked for."""
@@ -35,6 +37,8 @@ class Fact(msgspec.Struct, frozen=True):
 def examine(what: str | None, runs_dir: Path, *, quiet: bool, as_json: bool) -> int:
     """Print the facts and return 0 if a test can run here (in environment `what`), else 4."""
     on_hosts = backend_of(what).uses_hosts
+    if what == DOCKER.env:
+        return _try_docker(quiet=quiet, as_json=as_json)
     places = [_ssh()] if on_hosts else [_environment(name) for name in asked_for(what)]
     facts = places if what else [_python(), *places, _runs_dir(runs_dir), _cores()]
     # These are printed, but decide nothing: a test without clock faults needs no compiler, raftkv
@@ -54,16 +58,50 @@ def examine(what: str | None, runs_dir: Path, *, quiet: bool, as_json: bool) -> 
         ]
     )
     if not quiet:
-        for fact in (*facts, *more):
-            if as_json:
-                click.echo(msgspec.json.encode(fact))
-            else:
-                click.echo(f"{'ok ' if fact.ok else 'NO '} {fact.name:<10} {fact.found}")
+        _print([*facts, *more], as_json=as_json)
     fits = all(fact.ok for fact in facts if fact not in places)
     usable = fits and any(place.ok for place in places)
     if not quiet and not as_json and what is None:
         click.echo(_conclusion([place.name for place in places if place.ok], fits, more[-1].ok))
     return 0 if usable else 4
+
+
+def _print(facts: Iterable[Fact], *, as_json: bool) -> None:
+    for fact in facts:
+        line = f"{'ok ' if fact.ok else 'NO '} {fact.name:<10} {fact.found}"
+        click.echo(msgspec.json.encode(fact) if as_json else line)
+
+
+def _try_docker(*, quiet: bool, as_json: bool) -> int:
+    """Build the image, start nodes and try the faults. Return 4 if no node starts."""
+    from labrys.control.environments.docker.node_image import ensure_image
+    from labrys.control.run.fault_trial import try_faults
+
+    environments._assert_engine_is_near(DOCKER.env)
+    place, faults = _environment(DOCKER.env), list[Fact]()
+    if place.ok:
+        try:
+            ensure_image((lambda line: None) if quiet else partial(click.echo, err=True))
+        except MachineError as error:
+            place = Fact(DOCKER.env, False, str(error))
+    if place.ok:
+        kinds = [kind for kind in PACKAGES if possible([kind], DOCKER.env)[0]]
+        kinds = [kind for kind in kinds if kind not in DOCKER.refused_faults]
+        obstacles = try_faults(DOCKER.env, _kinds=kinds[:1] if quiet else kinds)
+        by_reason: dict[str | None, list[str]] = {}
+        for kind, reason in obstacles.items():
+            by_reason.setdefault(reason, []).append(kind)
+        place = Fact(DOCKER.env, True, "nodes start from the image, and clients can reach them")
+        if None not in by_reason:
+            place = Fact(DOCKER.env, False, str(next(iter(by_reason))))
+        else:
+            faults = [
+                Fact("faults", not why, f"{', '.join(some)}{f': {why}' if why else ''}")
+                for why, some in by_reason.items()
+            ]
+    if not quiet:
+        _print([place, *faults], as_json=as_json)
+    return 0 if place.ok else 4
 
 
 def _conclusion(works: Sequence[str], fits: bool, on_hosts: bool) -> str:
@@ -95,10 +133,19 @@ def asked_for(what: str | None, hosts: Sequence[str] = ()) -> tuple[str, ...]:
 def _environment(name: str) -> Fact:
     reason = environments.obstacle(name)
     backend = backend_of(name)
-    detail = "the engine answers" if backend.uses_docker else backend.description
+    detail = backend.description
+    if backend.uses_docker:
+        detail = "the engine answers; `labrys doctor docker` starts nodes and tries the faults"
+        reason = None if reason is None or _has_detour() else reason
     if backend.uses_namespaces:
         detail += " (as root)" if os.geteuid() == 0 else " (rootless)"
     return Fact(name=name, ok=reason is None, found=reason or detail)
+
+
+def _has_detour() -> bool:
+    from labrys.control.environments.docker._detour import detour
+
+    return detour() is not None
 
 
 def _ssh() -> Fact:

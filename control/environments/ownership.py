@@ -5,6 +5,7 @@ enough: after the owner's death another process may get it.
 """
 
 import os
+import sys
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -23,7 +24,7 @@ def lives(found: Mapping[str, str]) -> bool | None:
     That is so when it ran in another container, on another machine, or before a reboot, or when
     /proc hides the process.
     """
-    if found.get(PROCESS_TABLE) != _process_table():
+    if found.get(PROCESS_TABLE) != _process_table() or sys.platform != "linux":
         return None
     pid, _, started = found.get(OWNER, "").partition(":")
     if not pid.isdecimal() or not started:
@@ -62,5 +63,7 @@ def _is_hidden(pid: int) -> bool:
 
 def _process_table() -> str:
     """Return the process table in which our process ids are valid: boot and PID namespace."""
+    if sys.platform != "linux":
+        return sys.platform
     boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
     return f"{boot}/{os.readlink('/proc/self/ns/pid')}"

@@ -7,6 +7,7 @@ and runs from it, because Debian's Python has no pip.
 import re
 import subprocess
 import sys
+from collections.abc import Sequence
 from importlib import metadata
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -49,12 +50,16 @@ def fetch(python: Python, into: Path, whose: str) -> None:
 
     Raises MachineError, which begins with `whose`.
     """
+    _download(python, into, whose, ["pip", *requirements()])
+
+
+def _download(python: Python, into: Path, whose: str, wanted: Sequence[str]) -> None:
     platforms = [f"manylinux_2_{glibc}_{python.machine}" for glibc in (17, 28, 34)]
     command = [
         *(sys.executable, "-m", "pip", "download", "--quiet", "--dest", str(into)),
         *("--only-binary=:all:", "--implementation", "cp", "--python-version", python.version),
         *(word for platform in platforms for word in ("--platform", platform)),
-        *("pip", *requirements()),
+        *wanted,
     ]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode != 0:

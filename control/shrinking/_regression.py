@@ -64,7 +64,7 @@ class RegressionTest(msgspec.Struct, frozen=True):
         if self.path is None:
             yield f"  test       not written, because {self.why_not}; try labrys shrink"
             return
-        yield f"  test       {self.size}; it has failed from a new set-up"
+        yield f"  test       {self.size}; reproduced from a fresh start"
         yield f"  run it     {self.run}"
         yield f"  keep it    {self.keep}"
 
@@ -91,7 +91,7 @@ def regression_test(
             if repetition.difference:
                 with from_nothing(small, to_the_end=to_the_end, is_judged=True) as again:
                     if sighting_of(failure, again.run, again.results) is None:
-                        raise NoCause("it did not fail from a new set-up")
+                        raise NoCause("it did not fail from a fresh start")
             sighting = at_first_proof(small, sighting)
             lines = story(small, small.read_results() or {}, sighting)
             if cause := needs_in_words(results, name):

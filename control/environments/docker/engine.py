@@ -5,10 +5,13 @@ that owns it (see `ownership`).
 """
 
 import contextlib
+import functools
 import os
+import shutil
 import socket
+import sys
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +26,7 @@ from docker.utils import kwargs_from_env
 
 from labrys.control.environments import ownership
 from labrys.control.environments.base import on_nodes
+from labrys.control.environments.docker import _engines
 from labrys.control.errors import MachineError
 
 LABEL = "labrys"
@@ -31,6 +35,7 @@ NODE = "labrys.node"
 DATABASE = "labrys.database"
 """The node of a container that runs only the database, from an image of the user's."""
 
+_CONTROLLER = "labrys.controller"
 _GONE_WITHIN_S = 20.0
 _CHOOSE = "choose an engine with `docker context use` or DOCKER_HOST"
 
@@ -79,13 +84,48 @@ def endpoint() -> dict[str, Any]:
         raise MachineError(f"cannot read the Docker context {name}: {error}") from error
     if context is None:
         raise MachineError(f"there is no Docker context {name}; {_CHOOSE}")
+    if name == "default" and (own := _users_own_socket(context.Host or "")):
+        return {"base_url": f"unix://{own}"}
     return {"base_url": context.Host, "tls": context.TLSConfig}
+
+
+def _users_own_socket(usual: str) -> Path | None:
+    """Return the socket of a rootless engine, if the machine has no usual one."""
+    folder = os.environ.get("XDG_RUNTIME_DIR")
+    if not folder or os.path.exists(usual.removeprefix("unix://")):
+        return None
+    sockets = (Path(folder, "docker.sock"), Path(folder, "podman", "podman.sock"))
+    return next(filter(os.path.exists, sockets), None)
 
 
 def labels(run_dir: Path, node: str | None = None) -> dict[str, str]:
     """Return the labels for what this process creates for a run (and one of its nodes)."""
     found = {LABEL: "1", RUN: str(run_dir), **ownership.marks()}
+    if controller := _controller():
+        found[_CONTROLLER] = controller
     return found | ({NODE: node} if node else {})
+
+
+@functools.cache
+def _controller() -> str | None:
+    """Return the id of the container that labrys runs in, if this engine has started it."""
+    if own := _engines.own_container():
+        with (
+            contextlib.suppress(MachineError, DockerException, requests.RequestException),
+            contextlib.closing(connect()) as client,
+        ):
+            return str(client.api.inspect_container(own)["Id"])
+    return None
+
+
+def _is_controller_gone(client: docker.DockerClient, found: Mapping[str, str]) -> bool:
+    """Whether the owner of these labels ran in a container that has ended since."""
+    if _CONTROLLER not in found:
+        return False
+    try:
+        return not client.api.inspect_container(found[_CONTROLLER])["State"]["Running"]
+    except NotFound:
+        return True
 
 
 def labelled(client: docker.DockerClient, label: str) -> tuple[list[Container], list[Network]]:
@@ -142,6 +182,12 @@ def _mend(error: OSError) -> str:
         return (
             "permission denied. Join the docker group (sudo usermod -aG docker $USER, then log in "
             "again), or use sudo"
+        )
+    if isinstance(error, FileNotFoundError | ConnectionRefusedError) and sys.platform != "linux":
+        return f"it is not running. Start Docker Desktop or Colima, or {_CHOOSE}"
+    if isinstance(error, FileNotFoundError) and shutil.which("podman"):
+        return (
+            f"no such socket. For Podman, run `systemctl --user start podman.socket`, or {_CHOOSE}"
         )
     if isinstance(error, FileNotFoundError):
         return f"no such socket. Install and start Docker (apt-get install docker.io), or {_CHOOSE}"

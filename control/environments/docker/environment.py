@@ -13,13 +13,13 @@ failed or interrupted `provision` left.
 """
 
 import os
-import re
 import socket
 import struct
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
+from functools import cached_property
 from ipaddress import ip_interface
 from pathlib import Path
 from secrets import token_hex
@@ -35,7 +35,7 @@ from docker.types import IPAMConfig, IPAMPool, Mount
 from labrys.checkers.text import counted
 from labrys.control.environments.archives import _unpack_file, _unpacking_scripts, pack
 from labrys.control.environments.base import Output, check, on_nodes, output
-from labrys.control.environments.docker import engine
+from labrys.control.environments.docker import _engines, engine
 from labrys.control.environments.docker._containers.images import images_of, mounted_in
 from labrys.control.environments.docker._containers.log_options import READABLE
 from labrys.control.environments.docker.node_image import ensure_image
@@ -48,9 +48,9 @@ _LOGS: Final = "/var/log/labrys"
 _SUBNETS: Final = tuple(f"10.214.{number}" for number in range(256))
 _GATEWAY: Final = 254
 UNREACHED: Final = (
-    "the Docker engine responds, but its containers cannot be reached from here. Podman is not "
-    "supported. With Docker Desktop or rootless Docker, run labrys itself in a container, with the "
-    "Docker socket mounted: docker run -v /var/run/docker.sock:/var/run/docker.sock"
+    "the Docker engine responds, but its containers cannot be reached from here. If labrys runs in "
+    "a container, start that container on the same engine, and mount the engine's socket: docker "
+    "run -v /var/run/docker.sock:/var/run/docker.sock"
 )
 _CONTROLLER: Final = 253
 """Only needed if labrys runs in a container itself."""
@@ -85,6 +85,8 @@ def probe() -> str | None:
     """Return None if nodes can run in containers and clients reach them, otherwise why not."""
     try:
         with closing(engine.connect()) as client:
+            if _engines.will_be_near(client):
+                return None
             network, subnet = _make_network(client, _name(), engine.labels(Path("probe")))
             is_reached = is_near(f"{subnet}.1") or join(network, f"{subnet}.{_CONTROLLER}")
             engine.remove([], [network])
@@ -92,7 +94,15 @@ def probe() -> str | None:
         return str(error)
     except (DockerException, requests.RequestException) as error:
         return f"the engine cannot create a network: {error}"
-    return None if is_reached else UNREACHED
+    if is_reached:
+        return None
+    if _engines.is_remote(url := engine.endpoint()["base_url"]):
+        return (
+            f"the Docker engine at {url} is on another machine, so clients cannot reach its "
+            "containers; run labrys on that machine, or choose a local engine with `docker context "
+            "use` or DOCKER_HOST"
+        )
+    return UNREACHED
 
 
 class ContainerNodes:
@@ -328,6 +338,7 @@ class DockerEnvironment(ContainerNodes):
         if node not in self._containers:
             return False
         with self._asked(node, "thawing it") as container:
+            self._assert_can("freeze")
             was_paused = _is_paused(container)
             if was_paused:
                 container.unpause()
@@ -346,6 +357,7 @@ class DockerEnvironment(ContainerNodes):
         """Limit the container to this share of one core; return how often it was throttled."""
         period_us, quota_us = _quota(share)
         with self._asked(node, "limiting its CPU") as container:
+            self._assert_can("slow-cpu")
             # Counted without a limit: with little CPU the script would take long.
             if share is None:
                 container.update(cpu_period=period_us, cpu_quota=quota_us)
@@ -360,6 +372,7 @@ class DockerEnvironment(ContainerNodes):
         The limit includes swap: otherwise memory would be swapped out, and no process killed.
         """
         with self._asked(node, "limiting its memory") as container:
+            self._assert_can("oom")
             if room_bytes is None:
                 container.update(mem_limit=_MEMORY_ALL, memswap_limit=_MEMORY_ALL)
             killed = self._counter(node, "oom_kill", "memory/memory.oom_control", "memory.events")
@@ -369,6 +382,15 @@ class DockerEnvironment(ContainerNodes):
                 limit = int(check(node, "reading its memory", used)) + room_bytes
                 container.update(mem_limit=limit, memswap_limit=limit)
         return killed
+
+    def _assert_can(self, kind: str) -> None:
+        """Raise MachineError if the engine would ignore this fault. Its set-up gets here first."""
+        if kind in self._refusals:
+            raise MachineError(self._refusals[kind])
+
+    @cached_property
+    def _refusals(self) -> Mapping[str, str]:
+        return _engines.refusals(self._engine())
 
     def _counter(self, node: str, name: str, *files: str) -> int:
         """Return a line of the first of these files in the container's cgroup: version 1, version
@@ -545,12 +567,10 @@ def join(network: Network, address: str | None = None) -> bool:
 
     `engine.remove` disconnects it again.
     """
-    mounts = Path("/proc/self/mountinfo").read_text()
-    own = re.search(r"/containers/([0-9a-f]{64})/hostname /etc/hostname ", mounts)
-    if own is None:
+    if (own := _engines.own_container()) is None:
         return False
     try:
-        network.connect(own[1], ipv4_address=address)
+        network.connect(own, ipv4_address=address)
     except APIError:
         return False
     return True

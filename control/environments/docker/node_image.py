@@ -258,6 +258,12 @@ def _build(
     say(f"image: fetching {' and '.join(wheels.NODE_NEEDS)} for {base}")
     wheels.fetch(_python_of(client, base, work), context / "wheels", "image")
     say(f"image: building on {base}")
+    _build_folder(client, context, base, tag, work)
+
+
+def _build_folder(
+    client: docker.DockerClient, context: Path, base: str, tag: str, work: Path
+) -> None:
     told: list[str] = []
     _without_logins(client, work)
     try:

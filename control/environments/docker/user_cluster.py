@@ -25,6 +25,7 @@ from docker.errors import APIError, DockerException, NotFound
 from docker.models.containers import Container
 from docker.types import Mount
 
+from labrys.control._host.relaunched import is_in_control_container
 from labrys.control.environments import process
 from labrys.control.environments.base import Output, check, on_nodes
 from labrys.control.environments.docker import compose, discovery, engine
@@ -158,7 +159,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
             self._for_clients = networks.for_clients(
                 self._engine(),
                 {node: owner.container for node, owner in self._owners.items()},
-                may_join=self._cluster.model is not None,
+                may_join=self._cluster.model is not None or is_in_control_container(),
             )
             on_nodes(self._nodes, lambda node: self._add_sidecar(node, image, f"{prefix}-{node}"))
         except (DockerException, requests.RequestException) as error:

@@ -36,6 +36,8 @@ FIXED_ADDRESSES: Final = ("setarch", "-R")
 
 def obstacle() -> str | None:
     """Return all reasons why programs cannot be simulated here, each with its fix, or None."""
+    if sys.platform != "linux":
+        return "it needs Linux; start Docker Desktop or Colima, and labrys runs in a container"
     if sys.version_info[:2] > NEWEST:
         version = ".".join(map(str, NEWEST))
         return f"it needs Python {version} or older, not {platform.python_version()}"

@@ -88,7 +88,7 @@ def test_a_test_that_passes_from_a_new_set_up_is_not_handed_over(hunt, monkeypat
     repetition_of = _regression.repetition_of
     monkeypatch.setattr(_regression, "repetition_of", after_a_fix)
     _, out = hunt("forgets", native=True)
-    assert "did not fail from a new set-up" in after("test", out)
+    assert "did not fail from a fresh start" in after("test", out)
     assert "NOT repeatable" in out
     assert not Path("runs/latest/regression.yaml").exists()
 

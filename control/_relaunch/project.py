@@ -1,0 +1,109 @@
+"""What a command needs of this machine: its project's folder, some variables and some packages.
+
+No file of the user is executed here, because it may work only on Linux. Instead, a variable or a
+package counts as needed if the command line or one of the test's files mentions its name.
+"""
+
+import glob
+import os
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final
+
+from labrys.control.errors import LabrysError, UsageError
+from labrys.control.store.run_directory import SPEC, find_run
+
+_WORD: Final = re.compile(r"\w+")
+_PATH: Final = re.compile(r"[\w./*-]+")
+_READ: Final = (".py", ".yaml", ".yml", ".json", ".toml", ".sh")
+_FILES_MAX: Final = 5000
+_ALWAYS: Final = re.compile(
+    r"(LABRYS|COMPOSE)_\w+|NO_COLOR|TERM|COLORTERM|TZ|CI|GITHUB_ACTIONS|CI_JOB_URL|CI_PROJECT_DIR"
+)
+"""The variables that labrys and Compose read."""
+_OF_MACHINE: Final = re.compile(
+    r"_|PATH|HOME|PWD|TMPDIR|SHELL|USER|LOGNAME|LANG|CC|VIRTUAL_ENV|PYTHON(PATH|HOME)"
+    r"|DOCKER_(HOST|CONTEXT|CONFIG|CERT_PATH|TLS_VERIFY)|(XDG|LD|DYLD|LC|SSL_CERT)_\w+"
+)
+"""The variables whose values would be wrong in a container."""
+
+
+def folder_of(given: Mapping[str, Any]) -> Path:
+    """Return the repository around the current folder, or else that folder.
+
+    Raises UsageError if a parameter names a path outside of it.
+    """
+    here = Path.cwd()
+    above = (each for each in (here, *here.parents[:-1]) if each != Path.home())
+    folder = next((each for each in above if (each / ".git").exists()), here)
+    if folder == folder.parent:
+        raise UsageError(
+            "/: the control container cannot mount this folder; change to your project"
+        )
+    for path in _paths(given):
+        if not all(
+            each.is_relative_to(folder) for each in (Path(os.path.abspath(path)), path.resolve())
+        ):
+            raise UsageError(
+                f"{path}: labrys has to run in a container here, which sees only {folder}; use a "
+                "path inside that folder, or start labrys in a folder that contains this path"
+            )
+    return folder
+
+
+def mentioned(words: Sequence[str], given: Mapping[str, Any], folder: Path) -> frozenset[str]:
+    """Return all words of the command line, of the files that it names, and of theirs in turn."""
+    line = " ".join(words)
+    found, seen = {*_WORD.findall(line)}, set[Path]()
+    waiting = [*_spec_of_run(given), *_named_in(line, [Path.cwd()])]
+    while waiting and len(seen) < _FILES_MAX:
+        if (file := waiting.pop().resolve()) in seen or not file.is_relative_to(folder):
+            continue
+        seen.add(file)
+        with suppress(OSError):
+            text = file.read_text(errors="replace")
+            found.update(_WORD.findall(text))
+            waiting += _named_in(text, {file.parent, Path.cwd(), folder, folder / "src"})
+    return frozenset(found)
+
+
+def variables(names: frozenset[str]) -> list[str]:
+    """Return the variables of this process that labrys reads, or that have one of these names."""
+    return sorted(
+        name
+        for name in os.environ
+        if _ALWAYS.fullmatch(name) or (name in names and not _OF_MACHINE.fullmatch(name))
+    )
+
+
+def _paths(given: Mapping[str, Any]) -> Iterator[Path]:
+    for values in given.values():
+        for value in values if isinstance(values, tuple | list) else [values]:
+            if isinstance(value, Path) or (isinstance(value, str) and os.path.exists(value)):
+                yield Path(value)
+
+
+def _spec_of_run(given: Mapping[str, Any]) -> Iterator[Path]:
+    if isinstance(run := given.get("run"), str):
+        with suppress(LabrysError):  # The command itself will report that.
+            yield find_run(run, given["runs_dir"]).path / SPEC
+
+
+def _named_in(text: str, folders: Iterable[Path]) -> list[Path]:
+    """Return the files that a text names by their paths, or as Python modules."""
+    paths = {*_PATH.findall(text)}
+    modules = {word for path in paths for word in _WORD.findall(path)}
+    found: list[Path] = []
+    for folder in folders:
+        with suppress(OSError):
+            for entry in folder.iterdir():
+                if entry.suffix == ".py" and entry.stem in modules:
+                    found.append(entry)
+                elif entry.name in modules and os.path.isfile(entry / "__init__.py"):
+                    found += entry.rglob("*.py")
+        for path in paths:
+            if path.endswith(_READ):
+                found += map(Path, glob.glob(os.path.join(glob.escape(str(folder)), path)))
+    return found
