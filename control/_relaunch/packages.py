@@ -15,6 +15,7 @@ from labrys.control.environments import wheels
 from labrys.control.errors import MachineError
 
 _LABRYS: Final = "labrys"
+_WHOSE: Final = "control container"
 _PARTS: Final = ("moved", "node", "checkers", "workloads", "control")
 _BESIDE: Final = ("docker", "docs")
 _WHEEL: Final = "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
@@ -82,6 +83,8 @@ def make_wheels(
     for package in packages:
         if package.name == _LABRYS:
             _pack(package, contents(), into)
+        elif package.name == "pip":  # The installed one may be too old for the container's Python.
+            wheels._download(python, into, _WHOSE, ["pip"])
         elif "-none-any" not in (package.read_text("WHEEL") or ""):
             compiled.append(package)
         elif '"editable": true' not in (package.read_text("direct_url.json") or ""):
@@ -89,7 +92,7 @@ def make_wheels(
 
     def download(some: Iterable[metadata.Distribution]) -> None:
         pins = [f"{package.name}=={package.version}" for package in some]
-        wheels._download(python, into, "control container", ["--no-deps", *pins])
+        wheels._download(python, into, _WHOSE, ["--no-deps", *pins])
 
     download(package for package in compiled if package.name in own)
     for package in (package for package in compiled if package.name not in own):

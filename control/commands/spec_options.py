@@ -135,8 +135,8 @@ _OPTIONS: Final = (
         type=int,
         metavar="N",
         help="In sim, netns and docker: run the test as N short steps, called moves, as the hunt "
-        "of a cluster does. Each move isolates a different minority of the nodes. A move can end at a "
-        "protocol event, or with a crash during a file operation. Clients send requests "
+        "of a cluster does. Each move isolates a different minority of the nodes. A move can end "
+        "at a protocol event, or with a crash during a file operation. Clients send requests "
         "only when the response may have changed.",
     ),
     click.option(

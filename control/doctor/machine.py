@@ -18,7 +18,7 @@ from labrys.control.environments import registry as environments
 from labrys.control.environments._backends.table import DOCKER, LOCAL, NETNS, SIM, SSH, backend_of
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.nemesis import shim
-from labrys.control.nemesis.nemesis import PACKAGES, possible
+from labrys.control.nemesis.nemesis import PACKAGES
 
 _ON_THIS_MACHINE = (NETNS.env, DOCKER.env)
 """The environments that are checked without being asked for."""
@@ -85,7 +85,7 @@ def _try_docker(*, quiet: bool, as_json: bool) -> int:
         except MachineError as error:
             place = Fact(DOCKER.env, False, str(error))
     if place.ok:
-        kinds = [kind for kind in PACKAGES if possible([kind], DOCKER.env)[0]]
+        kinds = [kind for kind, package in PACKAGES.items() if package.is_offered(DOCKER.env)]
         kinds = [kind for kind in kinds if kind not in DOCKER.refused_faults]
         obstacles = try_faults(DOCKER.env, _kinds=kinds[:1] if quiet else kinds)
         by_reason: dict[str | None, list[str]] = {}

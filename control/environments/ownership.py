@@ -5,10 +5,14 @@ enough: after the owner's death another process may get it.
 """
 
 import os
+import re
 import sys
 from collections.abc import Mapping
 from pathlib import Path
 
+from labrys.control._host import relaunched
+
+_MOUNTED_HOSTNAME = re.compile(r"containers/([0-9a-f]{64})(?:/userdata)?/hostname /etc/hostname ")
 OWNER = "labrys.owner"
 PROCESS_TABLE = "labrys.process-table"
 
@@ -67,3 +71,12 @@ def _process_table() -> str:
         return sys.platform
     boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
     return f"{boot}/{os.readlink('/proc/self/ns/pid')}"
+
+
+def _own_container() -> str | None:
+    """Return the name or id of the container that this process runs in, of whatever engine."""
+    try:
+        found = _MOUNTED_HOSTNAME.search(Path("/proc/self/mountinfo").read_text())
+    except OSError:
+        return None
+    return os.environ.get(relaunched.NAME) or (found[1] if found else None)

@@ -11,17 +11,16 @@ import pytest
 
 from labrys.control._host import relaunched
 from labrys.control._relaunch import packages, project
-from labrys.control.environments import registry, wheels
+from labrys.control.environments import ownership, registry, wheels
 from labrys.control.environments.docker import _detour, _engines, engine, environment
 from labrys.control.errors import MachineError, UsageError
 
 ROOTLESS = {"SecurityOptions": ["name=rootless"]}
 
 
-def engine_with(name="Engine", **info):
+def engine_with(**info):
     client = MagicMock()
     client.info.return_value = {"KernelVersion": os.uname().release, **info}
-    client.version.return_value = {"Components": [{"Name": name}]}
     return client
 
 
@@ -34,7 +33,7 @@ def answering(monkeypatch, tmp_path):
         monkeypatch.setattr(engine, "connect", lambda: client)
         monkeypatch.setattr(environment, "_make_network", lambda *_: (MagicMock(), "192.0.2"))
         monkeypatch.setattr(environment, "is_near", lambda address: False)
-        monkeypatch.setattr(_engines, "own_container", lambda: None)
+        monkeypatch.setattr(ownership, "_own_container", lambda: None)
         monkeypatch.setattr(engine, "remove", lambda *_: None)
 
     monkeypatch.chdir(tmp_path)
@@ -43,6 +42,7 @@ def answering(monkeypatch, tmp_path):
         listener.listen()
         monkeypatch.setattr(socket.socket, "connect", _relative(socket.socket.connect))
         yield answer
+    _engines._info_of.cache_clear()
 
 
 def _relative(connect):
@@ -55,7 +55,7 @@ def _relative(connect):
     ("client", "advice"),
     [
         (engine_with(**ROOTLESS), r"nsenter --target=\d+ --user"),
-        (engine_with("Podman Engine", **ROOTLESS), "podman unshare --rootless-netns"),
+        (engine_with(**ROOTLESS, BuildahVersion="1.43"), "podman unshare --rootless-netns"),
         (engine_with(KernelVersion="another"), "virtual machine"),
         (engine_with(OperatingSystem="Docker Desktop"), "virtual machine"),
     ],
@@ -82,7 +82,7 @@ def test_a_remote_engine_is_refused(answering):
 
 
 def test_podman_is_in_reach_although_its_bridge_comes_later(answering, monkeypatch):
-    answering(engine_with("Podman Engine", **ROOTLESS))
+    answering(engine_with(**ROOTLESS, BuildahVersion="1.43"))
     assert environment.probe() is not None
     monkeypatch.setenv(relaunched.PLACE, relaunched.ENGINE)
     assert environment.probe() is None
@@ -97,16 +97,23 @@ def test_podman_is_in_reach_although_its_bridge_comes_later(answering, monkeypat
         ({"CgroupDriver": "cgroupfs", "CgroupVersion": "1"}, set()),
     ],
 )
-def test_faults_that_a_rootless_engine_would_ignore_are_refused(info, kinds):
-    assert _engines.refusals(engine_with(**info)).keys() == kinds
-
-
-def test_a_fault_is_refused_by_name_at_its_set_up(tmp_path, monkeypatch):
-    monkeypatch.setattr(engine, "connect", lambda: engine_with(**ROOTLESS, CgroupDriver="none"))
+def test_faults_that_a_rootless_engine_would_ignore_are_refused_at_their_set_up(
+    answering, tmp_path, info, kinds
+):
+    answering(engine_with(**info))
     env = environment.DockerEnvironment(("n1",), tmp_path, print)
-    env._containers["n1"] = MagicMock()
-    with pytest.raises(MachineError, match=r"^oom: this rootless engine"):
-        env.limit_memory("n1", None)
+    env._containers["n1"], env._counter = MagicMock(), MagicMock()
+    refused = set()
+    for set_up in (
+        lambda: env.thaw("n1"),
+        lambda: env.limit_cpu("n1", None),
+        lambda: env.limit_memory("n1", None),
+    ):
+        try:
+            set_up()
+        except MachineError as error:
+            refused.add(str(error).partition(":")[0])
+    assert refused == kinds
 
 
 def test_only_the_variables_that_the_files_of_a_test_mention_are_passed(tmp_path, monkeypatch):
@@ -145,9 +152,9 @@ def test_pure_packages_are_packed_and_compiled_ones_are_downloaded(tmp_path, mon
     monkeypatch.setattr(wheels, "_download", lambda *arguments: asked.extend(arguments[-1]))
     needed = packages.needed(["pytest_timeout", "no_such_module"])
     assert "pytest-xdist" not in [each.name for each in needed]
-    few = [each for each in needed if each.name in ("pytest-timeout", "msgspec")]
+    few = [each for each in needed if each.name in ("pytest-timeout", "msgspec", "pip")]
     packages.make_wheels(few, wheels.Python("3.12", "aarch64"), tmp_path / "wheels", print)
-    assert f"msgspec=={metadata.version('msgspec')}" in asked
+    assert {f"msgspec=={metadata.version('msgspec')}", "pip"} <= {*asked}
     (wheel,) = (tmp_path / "wheels").iterdir()
     with zipfile.ZipFile(wheel) as opened:
         assert "pytest_timeout.py" in opened.namelist()

@@ -2,7 +2,6 @@
 
 import shlex
 import sys
-from contextlib import closing
 from typing import NamedTuple
 
 from docker.errors import DockerException
@@ -41,9 +40,8 @@ def detour() -> Detour | None:
         url = engine.endpoint()["base_url"]
         if _engines.is_remote(url):
             return None
-        with closing(engine.connect()) as client:
-            entering = _engines.entering(client, url)
-            is_apart = entering is not None or _engines.is_in_virtual_machine(client)
+        entering = _engines.entering(url)
+        is_apart = entering is not None or _engines.is_in_virtual_machine()
     except (MachineError, DockerException, OSError):  # The errors of requests are OSErrors.
         return None
     # The user may have entered the namespaces already, or have a route to the virtual machine.

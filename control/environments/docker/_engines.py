@@ -1,24 +1,36 @@
 """The kinds of engine, and from where their containers can be reached."""
 
+import functools
 import os
-import re
 import socket
 import struct
 import sys
-from contextlib import closing, suppress
+from contextlib import closing
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import urlsplit
 
-import docker
-
 from labrys.control._host import relaunched
+from labrys.control.environments import ownership
+from labrys.control.environments.docker import engine
+from labrys.control.errors import MachineError
 
+_ABILITIES: Final = {"slow-cpu": "CpuCfsQuota", "oom": "MemoryLimit"}
 _PEER: Final = struct.Struct("3i")
 """The process, user and group at the other end of a Unix socket."""
-_MOUNTED_HOSTNAME: Final = re.compile(
-    r"containers/([0-9a-f]{64})(?:/userdata)?/hostname /etc/hostname "
-)
+
+
+def info() -> dict[str, Any]:
+    """Return what the engine says about itself. Raises MachineError, and the errors of the SDK."""
+    return _info_of(engine.endpoint()["base_url"])
+
+
+@functools.cache
+def _info_of(url: str) -> dict[str, Any]:
+    """Podman asks the package manager for each answer, which takes long."""
+    with closing(engine.connect()) as client:
+        found: dict[str, Any] = client.info()
+    return found
 
 
 def is_remote(url: str) -> bool:
@@ -27,51 +39,41 @@ def is_remote(url: str) -> bool:
     return parts.scheme != "unix" and parts.hostname not in ("localhost", "127.0.0.1", "::1")
 
 
-def is_rootless(client: docker.DockerClient) -> bool:
+def is_rootless() -> bool:
     """Whether the engine runs as an ordinary user, in namespaces of its own."""
-    return "name=rootless" in (client.info().get("SecurityOptions") or ())
+    return "name=rootless" in (info().get("SecurityOptions") or ())
 
 
-def is_podman(client: docker.DockerClient) -> bool:
-    """Whether the engine is Podman."""
-    parts: list[dict[str, Any]] = client.version().get("Components") or []
-    return any("podman" in part["Name"].lower() for part in parts)
+def is_podman() -> bool:
+    """Whether the engine is Podman, which builds its images with Buildah."""
+    return "BuildahVersion" in info()
 
 
-def is_in_virtual_machine(client: docker.DockerClient) -> bool:
+def is_in_virtual_machine() -> bool:
     """Whether the engine's machine is not this one, as with Docker Desktop and Colima."""
-    info = client.info()
-    has_other_kernel = sys.platform != "linux" or info["KernelVersion"] != os.uname().release
-    return has_other_kernel or info.get("OperatingSystem") == "Docker Desktop"
+    has_other_kernel = sys.platform != "linux" or info()["KernelVersion"] != os.uname().release
+    return has_other_kernel or info().get("OperatingSystem") == "Docker Desktop"
 
 
-def will_be_near(client: docker.DockerClient) -> bool:
+def will_be_near() -> bool:
     """Whether a network can be reached although it has no bridge yet.
 
     Podman creates the bridge only when the first container starts.
     """
-    if not is_podman(client) or is_in_virtual_machine(client) or own_container() is not None:
+    if not is_podman() or is_in_virtual_machine() or ownership._own_container() is not None:
         return False
-    return not is_rootless(client) or relaunched.place() == relaunched.ENGINE
+    return not is_rootless() or relaunched.place() == relaunched.ENGINE
 
 
-def own_container() -> str | None:
-    """Return the name or id of the container that this process runs in, of whatever engine."""
-    with suppress(OSError):
-        found = _MOUNTED_HOSTNAME.search(Path("/proc/self/mountinfo").read_text())
-        return os.environ.get(relaunched.NAME) or (found[1] if found else None)
-    return None
-
-
-def entering(client: docker.DockerClient, url: str) -> list[str] | None:
+def entering(url: str) -> list[str] | None:
     """Return the command that runs another one in the namespaces of a rootless engine.
 
     That includes its mounts, because only its own /etc/resolv.conf works in its network. Returns
     None for any other engine.
     """
-    if not url.startswith("unix://") or is_in_virtual_machine(client) or not is_rootless(client):
+    if not url.startswith("unix://") or is_in_virtual_machine() or not is_rootless():
         return None
-    if is_podman(client):
+    if is_podman():
         return ["podman", "unshare", "--rootless-netns"]
     with closing(socket.socket(socket.AF_UNIX)) as link:
         link.connect(url.removeprefix("unix://"))
@@ -88,19 +90,14 @@ def entering(client: docker.DockerClient, url: str) -> list[str] | None:
     return ["nsenter", f"--target={pid}", *user, network, "--mount", f"--wd={Path.cwd()}"]
 
 
-def refusals(client: docker.DockerClient) -> dict[str, str]:
-    """Return the kinds of fault for which a rootless engine lacks control groups, with the fix."""
-    if not is_rootless(client):
-        return {}
-    info = client.info()
-    has_groups = info.get("CgroupDriver") != "none" and info.get("CgroupVersion") != "1"
-    works = {
-        "freeze": has_groups,
-        "slow-cpu": has_groups and info.get("CpuCfsQuota", True),
-        "oom": has_groups and info.get("MemoryLimit", True),
-    }
-    why = (
-        "this rootless engine cannot inject it, because that needs cgroup v2 and systemd with "
-        "`Delegate=cpu memory pids` for user@.service; leave this fault out"
-    )
-    return {kind: f"{kind}: {why}" for kind, does in works.items() if not does}
+def assert_can_inject(kind: str) -> None:
+    """Raise MachineError if a rootless engine lacks the control group for this kind of fault.
+
+    The engine itself would only ignore a limit.
+    """
+    has_groups = info().get("CgroupDriver") != "none" and info().get("CgroupVersion") != "1"
+    if is_rootless() and not (has_groups and info().get(_ABILITIES.get(kind, ""), True)):
+        raise MachineError(
+            f"{kind}: this rootless engine cannot inject it, because that needs cgroup v2 and "
+            "systemd with `Delegate=cpu memory pids` for user@.service; leave this fault out"
+        )

@@ -26,7 +26,6 @@ from docker.utils import kwargs_from_env
 
 from labrys.control.environments import ownership
 from labrys.control.environments.base import on_nodes
-from labrys.control.environments.docker import _engines
 from labrys.control.errors import MachineError
 
 LABEL = "labrys"
@@ -38,6 +37,9 @@ DATABASE = "labrys.database"
 _CONTROLLER = "labrys.controller"
 _GONE_WITHIN_S = 20.0
 _CHOOSE = "choose an engine with `docker context use` or DOCKER_HOST"
+
+_api_versions: dict[str, str] = {}
+"""By the address of the engine. Podman takes long to tell its version."""
 
 
 def connect() -> docker.DockerClient:
@@ -53,10 +55,11 @@ def connect() -> docker.DockerClient:
             except OSError as error:
                 raise MachineError(f"no Docker engine at {host}: {_mend(error)}") from error
     try:
-        client = docker.DockerClient(timeout=60, **where)
+        client = docker.DockerClient(timeout=60, version=_api_versions.get(host), **where)
         client.ping()
     except (DockerException, requests.RequestException) as error:
         raise MachineError(f"no Docker engine at {host}: {error}; {_CHOOSE}") from error
+    _api_versions[host] = client.api.api_version
     return client
 
 
@@ -109,7 +112,7 @@ def labels(run_dir: Path, node: str | None = None) -> dict[str, str]:
 @functools.cache
 def _controller() -> str | None:
     """Return the id of the container that labrys runs in, if this engine has started it."""
-    if own := _engines.own_container():
+    if own := ownership._own_container():
         with (
             contextlib.suppress(MachineError, DockerException, requests.RequestException),
             contextlib.closing(connect()) as client,

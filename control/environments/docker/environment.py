@@ -19,7 +19,6 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
-from functools import cached_property
 from ipaddress import ip_interface
 from pathlib import Path
 from secrets import token_hex
@@ -33,6 +32,7 @@ from docker.models.networks import Network
 from docker.types import IPAMConfig, IPAMPool, Mount
 
 from labrys.checkers.text import counted
+from labrys.control.environments import ownership
 from labrys.control.environments.archives import _unpack_file, _unpacking_scripts, pack
 from labrys.control.environments.base import Output, check, on_nodes, output
 from labrys.control.environments.docker import _engines, engine
@@ -85,7 +85,7 @@ def probe() -> str | None:
     """Return None if nodes can run in containers and clients reach them, otherwise why not."""
     try:
         with closing(engine.connect()) as client:
-            if _engines.will_be_near(client):
+            if _engines.will_be_near():
                 return None
             network, subnet = _make_network(client, _name(), engine.labels(Path("probe")))
             is_reached = is_near(f"{subnet}.1") or join(network, f"{subnet}.{_CONTROLLER}")
@@ -338,7 +338,7 @@ class DockerEnvironment(ContainerNodes):
         if node not in self._containers:
             return False
         with self._asked(node, "thawing it") as container:
-            self._assert_can("freeze")
+            _engines.assert_can_inject("freeze")
             was_paused = _is_paused(container)
             if was_paused:
                 container.unpause()
@@ -357,7 +357,7 @@ class DockerEnvironment(ContainerNodes):
         """Limit the container to this share of one core; return how often it was throttled."""
         period_us, quota_us = _quota(share)
         with self._asked(node, "limiting its CPU") as container:
-            self._assert_can("slow-cpu")
+            _engines.assert_can_inject("slow-cpu")
             # Counted without a limit: with little CPU the script would take long.
             if share is None:
                 container.update(cpu_period=period_us, cpu_quota=quota_us)
@@ -372,7 +372,7 @@ class DockerEnvironment(ContainerNodes):
         The limit includes swap: otherwise memory would be swapped out, and no process killed.
         """
         with self._asked(node, "limiting its memory") as container:
-            self._assert_can("oom")
+            _engines.assert_can_inject("oom")
             if room_bytes is None:
                 container.update(mem_limit=_MEMORY_ALL, memswap_limit=_MEMORY_ALL)
             killed = self._counter(node, "oom_kill", "memory/memory.oom_control", "memory.events")
@@ -383,15 +383,6 @@ class DockerEnvironment(ContainerNodes):
                 container.update(mem_limit=limit, memswap_limit=limit)
         return killed
 
-    def _assert_can(self, kind: str) -> None:
-        """Raise MachineError if the engine would ignore this fault. Its set-up gets here first."""
-        if kind in self._refusals:
-            raise MachineError(self._refusals[kind])
-
-    @cached_property
-    def _refusals(self) -> Mapping[str, str]:
-        return _engines.refusals(self._engine())
-
     def _counter(self, node: str, name: str, *files: str) -> int:
         """Return a line of the first of these files in the container's cgroup: version 1, version
         2."""
@@ -400,7 +391,7 @@ class DockerEnvironment(ContainerNodes):
         return int(said) if said.isdecimal() else 0
 
     def _apparmor(self) -> bool:
-        options = self._engine().info().get("SecurityOptions") or ()
+        options = _engines.info().get("SecurityOptions") or ()
         return any("apparmor" in option for option in options)
 
     def _start(self, node: str, image: str, prefix: str, network: Network) -> None:
@@ -567,7 +558,7 @@ def join(network: Network, address: str | None = None) -> bool:
 
     `engine.remove` disconnects it again.
     """
-    if (own := _engines.own_container()) is None:
+    if (own := ownership._own_container()) is None:
         return False
     try:
         network.connect(own, ipv4_address=address)
