@@ -114,7 +114,7 @@ jobs:
       - name: Prerequisites of the README, and network namespaces
         run: |
           sudo apt-get update
-          sudo apt-get install --yes python3-venv make iptables iproute2 gcc libc6-dev
+          sudo apt-get install --yes python3-venv make iptables iproute2 gcc libc6-dev busybox
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: make tools
       - run: make nightly

@@ -81,7 +81,8 @@ for folder in {_HOME} {_LOGS}; do
     sed -n "s#^[^ ]* \\($folder/[^ ]*\\) .*#\\1#p" /proc/mounts | sort -r | while read -r mount; do
         umount -l "$mount" || exit 1
     done || exit 1
-    find $folder -mindepth 1 -maxdepth 1 -exec rm -rf --one-file-system {{}} + || exit 1
+    find $folder -xdev -mindepth 1 ! -type d -exec rm -f {{}} + || exit 1
+    find $folder -xdev -mindepth 1 -depth -type d -exec rmdir {{}} + || exit 1
     rmdir $folder 2>/dev/null
 done
 exit 0

@@ -290,7 +290,7 @@ class RaftKv(ProcessSystem):
         script = f"""\
 if [ ! -d {data} ]; then echo 0; exit 0; fi
 find {data} -type f -exec cat {{}} + | wc -c
-find {data} -mindepth 1 -delete && sync {data}
+find {data} -mindepth 1 -maxdepth 1 -exec rm -rf {{}} + && sync {data}
 """
         return int(check(node, "removing its data", self.env.run(node, script)))
 
