@@ -1,10 +1,11 @@
 """How the containers of labrys log, whatever the defaults of the engine are."""
 
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
-import docker
-from docker.models.containers import Container
+if TYPE_CHECKING:  # Simulated tests import this module too, and the SDK takes long to load.
+    import docker
+    from docker.models.containers import Container
 
 READABLE: Final[Any] = {"type": "json-file", "config": {}}
 """For labrys's own containers. Other drivers may be unreadable, or need a server."""
@@ -13,7 +14,7 @@ KEEPS_ALL: Final = {"max-size": "1000g", "mode": "blocking"}
 _BUFFER: Final = "max-buffer-size"
 
 
-def keeping_all(own: Container) -> dict[str, str]:
+def keeping_all(own: "Container") -> dict[str, str]:
     """Return `KEEPS_ALL` for the engine that has created a container with `READABLE`.
 
     The engine adds its defaults to the options. If they have a buffer, it refuses the blocking
@@ -25,7 +26,7 @@ def keeping_all(own: Container) -> dict[str, str]:
 
 
 def keeping_all_on(
-    client: docker.DockerClient, image: str, labels: Mapping[str, str]
+    client: "docker.DockerClient", image: str, labels: Mapping[str, str]
 ) -> dict[str, str]:
     """Return the same, from a container of `image` that is never started."""
     probe = client.containers.create(
