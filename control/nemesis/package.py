@@ -181,7 +181,8 @@ class FaultPackage(ABC):
         """
         if not cls.is_offered(environment):
             return cls.without
-        return backend_of(environment).refused_faults.get(cls.kind)
+        refusal = backend_of(environment).refused_faults.get(cls.kind)
+        return refusal or environments._refusal(environment, cls.kind)
 
     @classmethod
     def is_offered(cls, environment: str) -> bool:

@@ -13,7 +13,8 @@ from labrys.control._host import relaunched
 from labrys.control._relaunch import packages, project
 from labrys.control.environments import ownership, registry, wheels
 from labrys.control.environments.docker import _detour, _engines, engine, environment
-from labrys.control.errors import MachineError, UsageError
+from labrys.control.errors import UsageError
+from labrys.control.nemesis.nemesis import possible
 
 ROOTLESS = {"SecurityOptions": ["name=rootless"]}
 
@@ -93,27 +94,17 @@ def test_podman_is_in_reach_although_its_bridge_comes_later(answering, monkeypat
     [
         ({**ROOTLESS, "CgroupDriver": "systemd", "CgroupVersion": "2"}, set()),
         ({**ROOTLESS, "CgroupDriver": "systemd", "CpuCfsQuota": False}, {"slow-cpu"}),
+        ({**ROOTLESS, "CpuCfsQuota": False, "BuildahVersion": "1.43"}, set()),
         ({**ROOTLESS, "CgroupDriver": "none"}, {"freeze", "oom", "slow-cpu"}),
         ({"CgroupDriver": "cgroupfs", "CgroupVersion": "1"}, set()),
     ],
 )
-def test_faults_that_a_rootless_engine_would_ignore_are_refused_at_their_set_up(
-    answering, tmp_path, info, kinds
+def test_faults_that_a_rootless_engine_would_ignore_are_refused(
+    answering, monkeypatch, info, kinds
 ):
     answering(engine_with(**info))
-    env = environment.DockerEnvironment(("n1",), tmp_path, print)
-    env._containers["n1"], env._counter = MagicMock(), MagicMock()
-    refused = set()
-    for set_up in (
-        lambda: env.thaw("n1"),
-        lambda: env.limit_cpu("n1", None),
-        lambda: env.limit_memory("n1", None),
-    ):
-        try:
-            set_up()
-        except MachineError as error:
-            refused.add(str(error).partition(":")[0])
-    assert refused == kinds
+    monkeypatch.setenv(relaunched.PLACE, relaunched.ENGINE)
+    assert possible(["kill", "freeze", "oom", "slow-cpu"], "docker")[1].keys() == kinds
 
 
 def test_only_the_variables_that_the_files_of_a_test_mention_are_passed(tmp_path, monkeypatch):

@@ -24,7 +24,8 @@ class Detour(NamedTuple):
         if self.entering is not None:
             return (
                 "the containers of a rootless engine can only be reached from its namespaces; put "
-                f"this in front of your command: {shlex.join(self.entering)}"
+                f"this in front of your command: {relaunched.PLACE}={relaunched.ENGINE} "
+                f"{shlex.join(self.entering)}"
             )
         return (
             "the engine runs in a virtual machine, so its containers cannot be reached from here; "

@@ -13,9 +13,9 @@ from urllib.parse import urlsplit
 from labrys.control._host import relaunched
 from labrys.control.environments import ownership
 from labrys.control.environments.docker import engine
-from labrys.control.errors import MachineError
 
-_ABILITIES: Final = {"slow-cpu": "CpuCfsQuota", "oom": "MemoryLimit"}
+_ABILITIES: Final = {"slow-cpu": "CpuCfsQuota", "oom": "MemoryLimit", "freeze": "CgroupDriver"}
+"""The faults that need a control group, and where the engine says whether it has that."""
 _PEER: Final = struct.Struct("3i")
 """The process, user and group at the other end of a Unix socket."""
 
@@ -90,14 +90,17 @@ def entering(url: str) -> list[str] | None:
     return ["nsenter", f"--target={pid}", *user, network, "--mount", f"--wd={Path.cwd()}"]
 
 
-def assert_can_inject(kind: str) -> None:
-    """Raise MachineError if a rootless engine lacks the control group for this kind of fault.
+def refusal(kind: str) -> str | None:
+    """Return why a rootless engine lacks the control group for this kind of fault, or None.
 
-    The engine itself would only ignore a limit.
+    Docker would only ignore such a limit. Podman fails instead, and its own report is unreliable.
     """
+    if kind not in _ABILITIES or not is_rootless():
+        return None
     has_groups = info().get("CgroupDriver") != "none" and info().get("CgroupVersion") != "1"
-    if is_rootless() and not (has_groups and info().get(_ABILITIES.get(kind, ""), True)):
-        raise MachineError(
-            f"{kind}: this rootless engine cannot inject it, because that needs cgroup v2 and "
-            "systemd with `Delegate=cpu memory pids` for user@.service; leave this fault out"
-        )
+    if has_groups and (is_podman() or info().get(_ABILITIES[kind], True)):
+        return None
+    return (
+        "a rootless engine needs cgroup v2 for this fault, and systemd with `Delegate=cpu memory "
+        "pids` for user@.service"
+    )

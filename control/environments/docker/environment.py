@@ -338,7 +338,6 @@ class DockerEnvironment(ContainerNodes):
         if node not in self._containers:
             return False
         with self._asked(node, "thawing it") as container:
-            _engines.assert_can_inject("freeze")
             was_paused = _is_paused(container)
             if was_paused:
                 container.unpause()
@@ -357,7 +356,6 @@ class DockerEnvironment(ContainerNodes):
         """Limit the container to this share of one core; return how often it was throttled."""
         period_us, quota_us = _quota(share)
         with self._asked(node, "limiting its CPU") as container:
-            _engines.assert_can_inject("slow-cpu")
             # Counted without a limit: with little CPU the script would take long.
             if share is None:
                 container.update(cpu_period=period_us, cpu_quota=quota_us)
@@ -372,7 +370,6 @@ class DockerEnvironment(ContainerNodes):
         The limit includes swap: otherwise memory would be swapped out, and no process killed.
         """
         with self._asked(node, "limiting its memory") as container:
-            _engines.assert_can_inject("oom")
             if room_bytes is None:
                 container.update(mem_limit=_MEMORY_ALL, memswap_limit=_MEMORY_ALL)
             killed = self._counter(node, "oom_kill", "memory/memory.oom_control", "memory.events")
