@@ -99,9 +99,7 @@ def test_podman_is_in_reach_although_its_bridge_comes_later(answering, monkeypat
         ({"CgroupDriver": "cgroupfs", "CgroupVersion": "1"}, set()),
     ],
 )
-def test_faults_that_a_rootless_engine_would_ignore_are_refused(
-    answering, monkeypatch, info, kinds
-):
+def test_faults_that_a_rootless_engine_ignores_are_refused(answering, monkeypatch, info, kinds):
     answering(engine_with(**info))
     monkeypatch.setenv(relaunched.PLACE, relaunched.ENGINE)
     assert possible(["kill", "freeze", "oom", "slow-cpu"], "docker")[1].keys() == kinds
