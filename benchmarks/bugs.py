@@ -24,9 +24,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
+from benchmarks._measuring.page import commit
 from benchmarks._measuring.rig import Labrys
 
-from labrys.control.store._provenance.git import checkout_at
 from labrys.node.bugs import BUGS, SUBJECTS
 
 _Measured = dict[str, list[dict[str, Any]]]
@@ -40,7 +40,6 @@ SHRINK_S = 120.0
 HUNTS = 5
 BETWEEN = 10_000
 """Between the first seeds of two hunts."""
-_SOURCE = ("api/", "checkers/", "control/", "node/", "workloads/")
 FLAGS = {
     "trust-page-cache": ("--faults", "disk:lost-flush,power", "--fault-interval", "0.6"),
 }
@@ -125,7 +124,7 @@ def _continue(
         return False
     place = (options.seeds - tried, options.runs_dir, options.jobs)
     done = hunt(name, first + tried, *place)[0] | {"first": first, "seeds": options.seeds}
-    done["commit"] = _commit()
+    done["commit"] = commit()
     if before:
         done |= {field: before[field] + done[field] for field in ("cpu_s", "errors")}
         so_far.remove(before)
@@ -133,13 +132,6 @@ def _continue(
         done["needed"] += tried
     so_far.append(done)
     return True
-
-
-def _commit() -> str:
-    """Return the commit that is measured, with a mark if labrys itself has uncommitted changes."""
-    checkout = checkout_at(PLACE.resolve().parent, ())
-    is_changed = any(name.startswith(_SOURCE) for name in checkout.changed or ())
-    return (checkout.commit or "unknown")[:8] + ("+changes" if is_changed else "")
 
 
 def read_results(path: Path = RESULTS) -> _Measured:

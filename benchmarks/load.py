@@ -1,6 +1,6 @@
 """How hard labrys drives a store, beside `wrk` and `redis-benchmark`.
 
-    python -m benchmarks.load [--before COMMIT] [--seconds S] [--rounds N] [CASE ...]
+    python -m benchmarks.load [--before COMMIT] [--seconds S] [--rounds N] [--write] [CASE ...]
 
 Each case is a test with 32 clients in network namespaces, flat out and without faults, with
 recording and live checking. The CPU time is that of labrys's control process for each operation:
@@ -28,6 +28,7 @@ from pathlib import Path
 from statistics import harmonic_mean, median
 from typing import Final
 
+from benchmarks._measuring import page
 from benchmarks._measuring.command_line import positive, run_main
 from benchmarks._measuring.commits import install_commit
 
@@ -162,8 +163,11 @@ def _free_port() -> str:
 _PEERS: Final = {"raftkv": ("wrk", wrk), "redis": ("redis-benchmark", redis_benchmark)}
 
 
-def compare(case: str, before: Path | None, seconds: int, rounds: int) -> None:
-    """Print a line for each contender, with the ratio of this checkout's figures to its own."""
+def compare(case: str, before: Path | None, seconds: int, rounds: int) -> str:
+    """Print a line for each contender, with the ratio of this checkout's figures to its own.
+
+    Returns the row for the manual.
+    """
     contenders: dict[str, Callable[[int, Path], Figures]] = {
         "labrys": partial(labrys, Path(sys.executable), "max", CASES[case])
     }
@@ -179,6 +183,12 @@ def compare(case: str, before: Path | None, seconds: int, rounds: int) -> None:
         pairs = zip(figures, medians["labrys"], strict=False)
         cells = "".join(f"{its:10.0f} ({ours / its:5.2f})" for its, ours in pairs)
         print(f"{case:12}{name:16}{cells}")
+    rate, *times_us = medians["labrys"]
+    peers = medians.keys() - {"labrys", "before"}
+    beside = "".join(f", or {rate / medians[name][0]:.2f} of `{name}`" for name in peers)
+    return page.row(
+        f"`{case}`", f"{round(rate, -2):,.0f}{beside}", *map("{:.0f} µs".format, times_us)
+    )
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -188,6 +198,7 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("--before", metavar="COMMIT", help="also with the labrys of this commit")
     parser.add_argument("--seconds", type=positive, default=10)
     parser.add_argument("--rounds", type=positive, default=3)
+    page.add_write_option(parser)
     given = parser.parse_args(arguments)
     if unknown := {*given.cases} - CASES.keys():
         parser.error(f"unknown case {min(unknown)}; choose from {', '.join(CASES)}")
@@ -196,8 +207,10 @@ def main(arguments: Sequence[str]) -> int:
     with tempfile.TemporaryDirectory() as folder:
         before = install_commit(given.before, Path(folder)) if given.before else None
         print(f"{'':28}{'ops/s':>18}{'CPU µs, main':>18}{'CPU µs, in all':>18}")
-        for case in given.cases:
-            compare(case, before, given.seconds, given.rounds)
+        rows = [compare(case, before, given.seconds, given.rounds) for case in given.cases]
+    if given.write:
+        heading = page.heading("Case", "Operations per second", "CPU, main phase", "CPU, in all")
+        page.write("Load", [heading, *rows], "benchmarks.load", arguments)
     return 0
 
 

@@ -1,6 +1,6 @@
 """What follows the main phase of a long run, for every workload: its time and its memory.
 
-    python -m benchmarks.long_runs [--before COMMIT] [--operations N] [CASE ...]
+    python -m benchmarks.long_runs [--before COMMIT] [--operations N] [--write] [CASE ...]
 
 Each case is one node in a network namespace at `--rate max`, which is killed or paused every 15 s.
 A trial of a few seconds sets the time limit, so the number of operations is only about N. "After"
@@ -14,11 +14,12 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from benchmarks._measuring import page
 from benchmarks._measuring.command_line import positive, run_main
 from benchmarks._measuring.rig import Labrys, rigs
 
@@ -39,6 +40,9 @@ CASES: Final = {name: f"--workload {name}" for name in _OF_RAFTKV} | {
 _ONLY_PAUSED: Final = ("log", "messages")
 """After a kill, a single NATS server redelivers, and RabbitMQ may never serve a new queue again."""
 _TRIAL_S: Final = 3
+_LOST_S: Final = 5
+"""About what the faults of a short run cost."""
+_SECTIONS: Final = {100_000: "Long runs", 1_000_000: "A million operations"}
 _POLL_S: Final = 0.25
 
 
@@ -102,18 +106,17 @@ def _memory_mib(words: bytes) -> float:
 
 def _compare(
     compared: Sequence[Labrys], case: str, operations: int, runs: Path, keep: Path | None
-) -> None:
-    """Print the rows of one case, today's first."""
+) -> Iterator[tuple[Labrys, Measured]]:
+    """Measure one case with each version, this checkout first."""
     trial = measure(compared[-1], case, _TRIAL_S, runs, has_faults=False)
-    seconds = operations / max(1, trial.operations) * _TRIAL_S
+    seconds = operations / max(1, trial.operations) * _TRIAL_S + _LOST_S
     for rig in reversed(compared):
-        run = measure(rig, case, seconds, keep or runs, has_faults=True)
-        print(
-            f"| {case} | {rig.name} | {run.verdict} | {run.operations:,} | "
-            f"{run.main_s:.0f} s | {run.final_s:.1f} s | {run.after_s:.1f} s | "
-            f"{run.after_s / run.main_s:.2f} | {run.peak_mib:.0f} MiB |",
-            flush=True,
-        )
+        yield rig, measure(rig, case, seconds, keep or runs, has_faults=True)
+
+
+def _row(case: str, run: Measured) -> str:
+    times = (f"{run.main_s:.0f} s", f"{run.after_s:.1f} s", f"{run.after_s / run.main_s:.2f}")
+    return page.row(case, run.verdict, f"{run.operations:,}", *times, f"{run.peak_mib:.0f} MiB")
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -123,19 +126,27 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("--before", metavar="COMMIT", help="also with the labrys of this commit")
     parser.add_argument("--operations", type=positive, default=100_000)
     parser.add_argument("--keep", type=Path, help="a folder for the runs")
+    page.add_write_option(parser)
     given = parser.parse_args(arguments)
     if unknown := {*given.cases} - CASES.keys():
         parser.error(f"unknown case {min(unknown)}; choose from {', '.join(CASES)}")
-    print("| Workload | Version | Verdict | Operations | Main | Final | After | Share | Memory |")
-    print("| --- " * 9 + "|")
+    if given.write and given.operations not in _SECTIONS:
+        parser.error(f"--write needs --operations {' or '.join(map(str, _SECTIONS))}")
+    table = [page.heading("Workload", "Verdict", "Operations", "Main", "After", "Share", "Memory")]
+    print(*table)
     with tempfile.TemporaryDirectory(prefix="long-runs-") as temporary:
         compared = rigs(given.before, Path(temporary))
         for case in given.cases:
             with tempfile.TemporaryDirectory(dir=temporary) as runs:
+                measured = _compare(compared, case, given.operations, Path(runs), given.keep)
                 try:
-                    _compare(compared, case, given.operations, Path(runs), given.keep)
+                    for rig, run in measured:
+                        print(_row(f"{case}, {rig.name}", run), f"final: {run.final_s:.1f} s")
+                        table += [_row(f"`{case}`", run)] if rig == compared[-1] else []
                 except _NoRun as error:
                     print(f"{case}: {error}", file=sys.stderr)
+    if given.write:
+        page.write(_SECTIONS[given.operations], table, "benchmarks.long_runs", arguments)
     return 0
 
 
