@@ -16,6 +16,7 @@ from typing import Any, Final
 
 from labrys.control._host import relaunched
 from labrys.control._relaunch import entry, image, packages, project
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.environments.docker import engine
 from labrys.control.errors import EXIT_INTERRUPTED, MachineError
 from labrys.control.systems.packages import cache
@@ -44,7 +45,7 @@ def run(words: Sequence[str], given: Mapping[str, Any], say: Callable[[str], Non
     names = project.mentioned(words, given, folder)
     tag = image.ensure(packages.needed(names), say)
     # `labrys doctor` tries the simulator, but `labrys doctor docker` does not.
-    is_privileged = words[0] in _SIMULATING and given.get("what") != "docker"
+    is_privileged = words[0] in _SIMULATING and not backend_of(given.get("what")).uses_docker
     rights = ", with the privileges that simulation needs" if is_privileged else ""
     say(f"labrys: the engine is in a virtual machine, so this command runs in a container{rights}")
     options = _options(folder, project.variables(names))

@@ -37,7 +37,7 @@ class Fact(msgspec.Struct, frozen=True):
 def examine(what: str | None, runs_dir: Path, *, quiet: bool, as_json: bool) -> int:
     """Print the facts and return 0 if a test can run here (in environment `what`), else 4."""
     on_hosts = backend_of(what).uses_hosts
-    if what == DOCKER.env:
+    if backend_of(what).uses_docker:
         return _try_docker(quiet=quiet, as_json=as_json)
     places = [_ssh()] if on_hosts else [_environment(name) for name in asked_for(what)]
     facts = places if what else [_python(), *places, _runs_dir(runs_dir), _cores()]
