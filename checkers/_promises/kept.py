@@ -8,6 +8,7 @@ A run is valid only if every invariant and condition of every object was checked
 and if the service then answered writes again.
 """
 
+from collections import defaultdict
 from collections.abc import Iterator
 from typing import Any, Final
 
@@ -26,6 +27,7 @@ from labrys.checkers._promises.promise import (
     shown,
     with_object,
 )
+from labrys.checkers._support.shelf import Shelf
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FINAL, MAIN, RETURNED, History, HistoryError, Operation, Phases
 from labrys.checkers.proof import ended as fact
@@ -90,23 +92,23 @@ class _Kept:
         self._may_be_lost = False
         """Whether a refused check points to lost data, which no hint should help to hide."""
         self._answers = 0
-        self._acknowledged: dict[str | None, Operation] = {}
+        self._acknowledged = Shelf[str | None]()
         """By object: its first write that succeeded."""
         self._interrupted: dict[str | None, Operation] = {}
         """By object: its creation, if that got no response."""
-        self._held: dict[tuple[str | None, str], Operation] = {}
+        self._held = Shelf[tuple[str | None, str]]()
         """By object and call: the last time that a condition held."""
         self._written_ns: dict[str | None, int] = {}
         """By object: when its last write in the final phase began. None stands for any object."""
         self._repeats_key: dict[tuple[Method, str], bool] = {}
         """By method and parameter: whether its argument has always been the call's own object."""
-        self._ids: dict[str, Operation] = {}
+        self._ids = Shelf[str]()
         self._waiting: dict[tuple[str | None, str], Operation] = {}
         """By object and call: the last try of a condition that has not held since."""
         self._unanswered: dict[tuple[str | None, str], Operation] = {}
         """By object and call: the last try in the final phase, if it got no answer."""
-        self._checked: set[tuple[str | None, str]] = set()
-        """The objects and checks that were answered in the final phase."""
+        self._checked: defaultdict[str, set[str | None]] = defaultdict(set)
+        """By check: the objects for which it was answered in the final phase."""
 
     def see(self, operation: Operation, phase: str) -> None:
         try:
@@ -125,7 +127,8 @@ class _Kept:
         elif method.kind is Kind.CREATES and operation.is_info:
             self._interrupted[operation.key] = operation
         elif method.kind in WRITES and operation.is_ok:
-            self._acknowledged.setdefault(operation.key, operation)
+            if operation.key not in self._acknowledged:
+                self._acknowledged[operation.key] = operation
             if method.returns_id:
                 self._see_id(operation, method)
 
@@ -139,7 +142,7 @@ class _Kept:
             return
         self._unanswered.pop(call, None)
         if method.kind in CHECKS:
-            self._checked.add(call)
+            self._checked[method.name].add(operation.key)
         elif method.kind in WRITES and operation.is_ok:
             self._progress_ns = max(self._progress_ns, ended(operation).time)
 
@@ -157,7 +160,9 @@ class _Kept:
                 "add the parameter `key` if the client chooses the id. If the service may have "
                 "sent no id, check that with `assert`"
             )
-        elif (first := self._ids.setdefault(json_text(made), operation)) is not operation:
+        elif (first := self._ids.get(text := json_text(made))) is None:
+            self._ids[text] = operation
+        else:
             sentence = (
                 f"{with_object(operation)} {outcome_text(operation)}, but that id already belongs "
                 f"to {_name(first)}, whose {_call(first)} returned it{place(first)}."
@@ -177,9 +182,9 @@ class _Kept:
             if self._waiting.pop(call, None):
                 self._progress_ns = max(self._progress_ns, end.time)
             return
-        write = (self._first_write if phase == FINAL else self._acknowledged.get)(operation.key)
-        exists = write is not None and ended(write).index < operation.call
-        is_refused = exists and self._promise.refusal_in(end) is not None
+        find = self._first_write if phase == FINAL else self._acknowledged.get
+        write = None if self._promise.refusal_in(end) is None else find(operation.key)
+        is_refused = write is not None and ended(write).index < operation.call
         if method.kind is Kind.EVENTUALLY:
             is_early = self._has_final_phase and phase == MAIN  # The final phase tries it again.
             if (is_refused or error_code(end) == NOT_YET) and not is_early:
@@ -276,7 +281,7 @@ class _Kept:
         for method in self._promise.of_kind(*CHECKS) if self._has_final_phase else ():
             keys = [key for key in self._acknowledged if key is not None] if method.has_key else []
             for key in keys if method.has_key else [None]:
-                if (key, method.name) not in self._checked and not method.sources:
+                if key not in self._checked[method.name] and not method.sources:
                     of_key = "" if key is None else f" for {key_name(key)}"
                     yield (
                         f"{method.name} was not checked{of_key} after the recovery",

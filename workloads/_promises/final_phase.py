@@ -79,12 +79,14 @@ class FinalPhase:
         self._marks = marks
         self._within_ns = round(eventually_within_s * 1e9)
         self._numbers = itertools.count(first_number)
+        self._peers = self._newest
+        """One bound method serves all objects, of which a long run has very many."""
         self._whole = Known(None, self._peers)
         self._objects: dict[str | None, Known] = {}
         self._hurt: deque[str | None] = deque(maxlen=_REWRITTEN_MAX)
         """The last objects with an unknown outcome: a fault may have left their locks held."""
         self._new_keys = (f"final{number}" for number in itertools.count())
-        self._stages: Iterator[list[_Call] | None] | None = None
+        self._stages: Iterator[Iterable[_Call] | None] | None = None
         self._deadline_ns = 0
         self._ready: deque[_Call] = deque()
         self._busy: dict[int | str, _Call] = {}
@@ -237,7 +239,7 @@ class FinalPhase:
                 break
         return False
 
-    def _peers(self) -> list[Known]:
+    def _newest(self) -> list[Known]:
         return [*itertools.islice(reversed(self._objects.values()), _PEERS_MAX)]
 
     def _learn(self, completion: Op) -> None:
@@ -248,15 +250,15 @@ class FinalPhase:
             is_new = is_ok and (method.has_key or result is not None)
         else:
             is_new = method.kind in WRITES and not self._promise.of_kind(Kind.CREATES)
-        if is_new and key is not None:
-            self._objects.setdefault(key, Known(key, self._peers))
+        if is_new and key is not None and key not in self._objects:
+            self._objects[key] = Known(key, self._peers)
         target = self._whole if key is None else self._objects.get(key)
         if target is not None and is_ok:
             target.learn(mark, result, self._marks)
         elif target is not None and key not in (None, *self._hurt):
             self._hurt.append(key)
 
-    def _in_stages(self, ctx: Context) -> Iterator[list[_Call] | None]:
+    def _in_stages(self, ctx: Context) -> Iterator[Iterable[_Call] | None]:
         objects = [*self._objects.values()]
         yield self._reads(ctx, objects, Kind.EVENTUALLY)  # as a queue works them off
         yield self._reads(ctx, objects[::-1], *_READS)
@@ -283,19 +285,19 @@ class FinalPhase:
     def _is_usable(self, key: str | None) -> bool:
         return self._usable is None or key in self._usable
 
-    def _reads(self, ctx: Context, objects: list[Known], *kinds: Kind) -> list[_Call]:
-        return [
+    def _reads(self, ctx: Context, objects: list[Known], *kinds: Kind) -> Iterator[_Call]:
+        return (
             _Call(mark, target, arguments)
             for mark in of_kind(self._marks, *kinds)
             for target in (objects if mark.method.has_key else [self._whole])
             for arguments in target.all_arguments(mark, ctx.rng, self._numbers)
-        ]
+        )
 
 
 class OnlyReads(FinalPhase):
     """The first two stages, for objects that are checked after all others."""
 
-    def _in_stages(self, ctx: Context) -> Iterator[list[_Call] | None]:
+    def _in_stages(self, ctx: Context) -> Iterator[Iterable[_Call] | None]:
         for kinds in ((Kind.EVENTUALLY,), _READS):
             reads = self._reads(ctx, [*self._objects.values()], *kinds)
             yield [call for call in reads if call.mark.method.has_key]
@@ -304,7 +306,7 @@ class OnlyReads(FinalPhase):
 class OnlyConditions(FinalPhase):
     """The first stage, for objects whose conditions have stopped holding."""
 
-    def _in_stages(self, ctx: Context) -> Iterator[list[_Call] | None]:
+    def _in_stages(self, ctx: Context) -> Iterator[Iterable[_Call] | None]:
         yield self._reads(ctx, [*self._objects.values()], Kind.EVENTUALLY)
 
 
