@@ -19,4 +19,5 @@
 - {at_s: 42, hold_s: 2, kind: restart-storm, options: {targets: [[n3]]}}
 - {at_s: 46, hold_s: 1, kind: restart, options: {targets: [[n1]]}}
 - {at_s: 50, hold_s: 2, kind: membership}
-- {at_s: 56, hold_s: 1, kind: corrupt, options: {targets: [[n2]]}}
+# This one needs a leader, which the change of members has cost.
+- {at_s: 61, hold_s: 1, kind: corrupt, options: {targets: [[n2]]}}

@@ -312,12 +312,15 @@ class DockerEnvironment(ContainerNodes):
         return _Exec(node, self._containers[node], argv)
 
     def freeze(self, node: str) -> int:
-        """Pause the container; return the number of its processes."""
+        """Pause the container; return the number of its processes, or 1 if it was paused."""
         self._gate.close(node)
         try:
             with self._asked(node, "freezing it") as container:
+                # Podman lists only the processes of a running container.
+                was_paused = _is_paused(container)
+                count = 1 if was_paused else len(container.top()["Processes"])
                 try:
-                    if not _is_paused(container):
+                    if not was_paused:
                         _pause(container, 0 if "fuse" in self._needs else _FROZEN_WITHIN_S)
                 except APIError as error:
                     if "fuse" not in self._needs or "freez" not in str(error):
@@ -328,7 +331,7 @@ class DockerEnvironment(ContainerNodes):
                     return len(stopped)
                 if not _is_paused(container):
                     raise ClusterError(f"{node}: the engine could not pause its container")
-                return len(container.top()["Processes"])
+                return count
         except ClusterError:
             self._gate.open(node)  # it is not paused
             raise
