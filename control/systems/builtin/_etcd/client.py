@@ -31,6 +31,8 @@ _LASTING_WATCHES: Final = 3
 _BEHIND: Final = (None, 0, 2, 8, 30)
 _AHEAD: Final = (1, 5, 40, 400, 400)
 """How far from the newest revision a watch starts. None lets the member choose."""
+_REPLAYED_MAX: Final = 1000
+"""No watch starts further back. Without compactions, each would replay the whole of a long run."""
 
 
 def _steps(rng: random.Random) -> dict[str, str]:
@@ -141,7 +143,8 @@ class Revisions(Gateway):
         """
         known, newest = self.known, self.known.newest
         recent = 0 if behind is None else max(2, newest - behind)
-        starts = (recent, newest + ahead, max(2, int(min(known.may_be_compacted, newest))))
+        oldest = max(2, int(min(known.may_be_compacted, newest)))
+        starts = (recent, newest + ahead, *[oldest] * (newest - oldest <= _REPLAYED_MAX))
         with known.lock:
             unchecked, watches = known.watches.pop(self.node, []), list[Watch]()
         try:

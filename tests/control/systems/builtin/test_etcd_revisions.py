@@ -127,3 +127,17 @@ def test_plain_test_keeps_its_workload_and_settings():
 def test_workload_that_resumes_watches_is_refused_with_compaction():
     with pytest.raises(UsageError, match="a watch cannot be resumed"):
         resolve({"system": "etcd", "env": "sim", "workload": "watch", "faults": ["compact"]})
+
+
+@pytest.mark.parametrize(
+    ("newest", "compacted", "oldest"), [(900, 0, [2]), (9000, 0, []), (9000, 8990, [8990])]
+)
+def test_a_watch_resumes_at_the_oldest_revision_unless_that_is_far_back(
+    known, newest, compacted, oldest
+):
+    known.newest, known.may_be_compacted = newest, compacted
+    client, starts = Revisions("n1", "http://127.0.0.1:1", 30, known), []
+    client.stream = lambda method, path, body: starts.append(body["create_request"])
+    client.linearizable = lambda *request: None
+    client.follow(2, 5, asks_progress=False)
+    assert [each["start_revision"] for each in starts] == [newest - 2, newest + 5, *oldest]
