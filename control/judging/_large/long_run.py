@@ -28,6 +28,7 @@ from labrys.checkers.live.stream import stream_of
 from labrys.checkers.op import Op
 from labrys.checkers.run.measure import Measuring
 from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.checkers.wording import with_op_numbers
 from labrys.control.errors import MachineError
 from labrys.control.forking import Died, forked_map
 from labrys.control.interruption import Interrupted
@@ -147,7 +148,10 @@ class _Passes:
 
     def data(self) -> Results:
         """Return the results of the checkers that need more of the clients' data at a time."""
-        results = self._of_registers()
+        results = {
+            name: msgspec.structs.replace(one, findings=tuple(map(with_op_numbers, one.findings)))
+            for name, one in self._of_registers().items()
+        }
         with self._cleanup:
             for checker in self._of_data:
                 if checker.name not in results and not is_needless(checker, results.values()):
