@@ -12,7 +12,9 @@ from labrys.control.judging._large.long_run import judge_long
 def test_operations_within_one_millisecond_are_named_by_number(tmp_path):
     calls = [("k", "write", 1, 1), ("k", "write", 2, 2), ("k", "read", None, 1)]
     # Registers that are proven in one pass take a path of their own.
-    calls += [(f"sound{number}", "write", 1, 1) for number in range(50)]
+    calls += [
+        (f"sound{n}", f, sent, 1) for n in range(50) for f, sent in (("write", 1), ("read", None))
+    ]
     events = [
         (key, kind, f, value)
         for key, f, sent, got in calls
