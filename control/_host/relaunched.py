@@ -12,6 +12,9 @@ CONTAINER: Final = "container"
 PRIVILEGED: Final = "privileged-container"
 NAME: Final = "LABRYS_CONTAINER"
 """The variable that holds the name of the control container."""
+NEEDS_LINUX: Final = (
+    "it needs Linux; start Docker Desktop or Colima, and labrys runs in a container"
+)
 
 
 class UnreachedError(MachineError):

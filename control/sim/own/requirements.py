@@ -10,6 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from labrys.control._host.relaunched import NEEDS_LINUX
 from labrys.control.environments.namespaces import mend
 from labrys.control.environments.scripts import search_path
 from labrys.control.errors import MachineError
@@ -37,7 +38,7 @@ FIXED_ADDRESSES: Final = ("setarch", "-R")
 def obstacle() -> str | None:
     """Return all reasons why programs cannot be simulated here, each with its fix, or None."""
     if sys.platform != "linux":
-        return "it needs Linux; start Docker Desktop or Colima, and labrys runs in a container"
+        return NEEDS_LINUX
     if sys.version_info[:2] > NEWEST:
         version = ".".join(map(str, NEWEST))
         return f"it needs Python {version} or older, not {platform.python_version()}"

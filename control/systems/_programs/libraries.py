@@ -102,7 +102,7 @@ def _libraries_of(programs: Sequence[str], lister: Sequence[str] = ("ldd",)) -> 
 
 
 def _provide_loader(env: Environment, node: str, program: Path) -> None:
-    """Copy a loader that the node lacks, such as that of musl or Nix, with all that it loads."""
+    """Copy a dynamic loader that the node lacks, such as musl's or Nix's, and its libraries."""
     loader = loaders.loader_of(program.read_bytes())
     if loader is None or loader in _USUAL_LOADERS or not os.path.isfile(loader):
         return
