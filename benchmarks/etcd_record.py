@@ -17,6 +17,7 @@ from itertools import product
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from benchmarks._measuring import page
 from benchmarks._measuring.command_line import first_seeds, positive, run_main
 from benchmarks._measuring.results import described, verdicts
 from benchmarks._measuring.rig import Labrys, Run
@@ -166,6 +167,15 @@ def _lines(rows: Sequence[Row], found: Mapping[Row, Found], runs: Sequence[Run])
         yield f"  not in the record: {described(run)}  {run.path or run.why}"
 
 
+def table(shown: Mapping[int, set[Row]]) -> list[str]:
+    """Return the manual's table of the rows that the hunts from each first seed have found."""
+    lines = [page.heading("First seed", "Found", "etcd's issues")]
+    for first, rows in shown.items():
+        found = ", ".join(row.name for row in ROWS if row in rows)
+        lines.append(page.row(first, f"{len(rows)} of {len(ROWS) + len(OUT_OF_REACH)}", found))
+    return lines
+
+
 def main(arguments: Sequence[str]) -> int:
     """Hunt each broken release from each first seed, and print the rows and their total."""
     parser = argparse.ArgumentParser(
@@ -181,12 +191,17 @@ def main(arguments: Sequence[str]) -> int:
     add("--cpu-seconds", type=positive, default=300, metavar="S", help="default: %(default)s")
     add("--runs-dir", type=Path, default=Path("runs/etcd-record"), metavar="FOLDER")
     add("--jobs", type=positive, default=1, help="hunts that run at once")
+    page.add_write_option(parser)
     options = parser.parse_args(arguments)
+    page.refuse_beside_write(parser, options, "release")
     releases, firsts = Releases(options.program), first_seeds(options)
     by_release: dict[str, list[Row]] = {}
     for row in ROWS:
         if missing := {row.broken, row.fixed} - releases.available:
-            print(f"{row.name}: not hunted without --program for {', '.join(sorted(missing))}")
+            why = f"{row.name}: not hunted without --program for {', '.join(sorted(missing))}"
+            if options.write:
+                parser.error(f"--write needs every row. {why}")
+            print(why)
         elif row.broken in (options.release or [row.broken]):
             by_release.setdefault(row.broken, []).append(row)
     hunted = [row for rows in by_release.values() for row in rows]
@@ -212,6 +227,9 @@ def main(arguments: Sequence[str]) -> int:
     finally:
         counts = ", ".join(str(len(rows)) for rows in shown.values())
         print(f"Of {len(hunted)} hunted rows, found in some release, by first seed: {counts}")
+    if options.write:
+        words = ["PROGRAM" if Path(word) in options.program else word for word in arguments]
+        page.write("etcd's track record", table(shown), "benchmarks.etcd_record", words)
     return 0
 
 

@@ -2,17 +2,21 @@
 
     python -m benchmarks.goals --before fd9ee7b2
     python -m benchmarks.goals --only yardstick shrinking --first-seeds 1
+    python -m benchmarks.goals --only yardstick planted-aside clients-alone --write
 
-Words after `--` go to `labrys hunt` as they are. After Ctrl-C the figures so far are printed.
+`--write` replaces the manual's tables of seeded bugs, shrinking and false alarms, if they are among
+the goals. Words after `--` go to `labrys hunt` as they are. After Ctrl-C the figures so far are
+printed.
 """
 
 import argparse
 import math
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
+from benchmarks._measuring import page, tables
 from benchmarks._measuring import results as totals
 from benchmarks._measuring.command_line import (
     add_seed_options,
@@ -32,6 +36,8 @@ _CORRECT_SEEDS: Final = 500
 _UNKNOWN_MAX: Final = 0.03
 _ETCD_SEEDS: Final = 200
 _ASIDE_BUDGET_S: Final = 180
+_SEEDED: Final = {"yardstick": "Yes", "planted-aside": "No", "clients-alone": "Yes"}
+"""The rows of the manual's table of seeded bugs, and whether they guided the tuning."""
 
 
 class Goal(NamedTuple):
@@ -82,8 +88,8 @@ GOALS: Final = {
 }
 
 
-def goals(names: Sequence[str], plan: Plan) -> int:
-    """Measure these goals, and print them even after Ctrl-C; return 1 unless all are met."""
+def goals(names: Sequence[str], plan: Plan) -> dict[str, list[Result]]:
+    """Measure these goals, and print them even after Ctrl-C; return today's results of each."""
     # Shrinking works on the findings of the yardstick, so the two goals share their hunts.
     parts = {name: "yardstick" if name == "shrinking" else name for name in names}
     results: dict[str, list[Result]] = {part: [] for part in parts.values()}
@@ -97,8 +103,23 @@ def goals(names: Sequence[str], plan: Plan) -> int:
         print(f"\n# The goals, from the first seeds {', '.join(map(str, plan.first_seeds))}")
         for name, part in parts.items():
             _print_goal(name, plan, results[part], is_finished=part in finished)
-    today = {part: [one for one in results[part] if one.rig == plan.rigs[-1]] for part in results}
-    return int(not all(GOALS[name].is_met(today[part]) for name, part in parts.items()))
+    today = plan.rigs[-1]
+    return {
+        name: [one for one in results[part] if one.rig == today] for name, part in parts.items()
+    }
+
+
+def tables_of(results: Mapping[str, Sequence[Result]]) -> dict[str, list[str]]:
+    """Return the manual's tables for the goals that were measured, by their sections."""
+    made = {}
+    if names := [name for name in _SEEDED if name in results]:
+        sets = (tables.Bugs(f"`{name}`", _SEEDED[name], results[name]) for name in names)
+        made["Seeded bugs"] = [*tables.found(sets)]
+    if "shrinking" in results:
+        made["Shrinking"] = [*tables.shrunk(results["shrinking"])]
+    if "correct" in results:
+        made["False alarms"] = [*tables.false_alarms(results["correct"])]
+    return made
 
 
 def _hunts(part: str, plan: Plan, *, shrinks: bool) -> Iterator[Result]:
@@ -152,11 +173,19 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("--jobs", type=positive, default=1, help="commands that run at once")
     add_seed_options(parser, first_seeds=3)
     add_without_option(parser)
+    page.add_write_option(parser)
     options, more = parser.parse_args(arguments[:place]), arguments[place + 1 :]
+    page.refuse_beside_write(parser, options, "before", "without")
+    if options.write and not tables_of(dict.fromkeys(options.only, ())):
+        parser.error(f"--write needs one of the goals {', '.join(_SEEDED)}, shrinking or correct")
     with TemporaryDirectory(prefix="goals-") as folder:
         compared = rigs(options.before, Path(folder), options.without)
         plan = Plan(compared, first_seeds(options), options.jobs, more)
-        return goals(options.only, plan)
+        results = goals(options.only, plan)
+    if options.write:
+        for section, table in tables_of(results).items():
+            page.write(section, table, "benchmarks.goals", arguments)
+    return int(not all(GOALS[name].is_met(own) for name, own in results.items()))
 
 
 if __name__ == "__main__":

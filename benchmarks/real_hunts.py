@@ -6,6 +6,7 @@
     python -m benchmarks.real_hunts --store raft --budget 120      # a store of the yardstick
     python -m benchmarks.real_hunts --env netns --budget 90        # quicker, to compare designs
     python -m benchmarks.real_hunts --without gates --examine      # also with pivots; with causes
+    python -m benchmarks.real_hunts --write                        # both halves; replaces the table
 
 raftkv's bugs are those that a known script shows to clients. Every second one may guide changes to
 the hunt, and the others are kept aside. Each bug has its own first seed, so that no lucky or
@@ -19,6 +20,7 @@ import argparse
 import json
 import statistics
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Sequence
@@ -29,6 +31,7 @@ from pathlib import Path
 from signal import SIGINT
 from typing import NamedTuple
 
+from benchmarks._measuring import page
 from benchmarks._measuring.rig import Labrys, rigs
 from benchmarks.yardstick._stores import RAFTKV, Bug, bugs_of, stores, system, without_script
 
@@ -151,6 +154,30 @@ def summary(hunts: Sequence[Hunted], *, is_examined: bool) -> list[str]:
     return lines
 
 
+def table(hunts: Sequence[Hunted], *, is_examined: bool) -> list[str]:
+    """Return the manual's table, with a row for each half of raftkv's bugs."""
+    examined = ["With a test", "With a cause"] * is_examined
+    columns = "Found", "Within 120 s", "Median", *examined, "Missed"
+    lines = [page.heading("Bugs", "Guided the tuning", *columns)]
+    for name, tuning, aside in ("Those", "Yes", False), ("The other", "No", True):
+        half = {bug.name for bug in bugs(RAFTKV, aside=aside)}
+        own = [each for each in hunts if each.bug in half]
+        times_s = [each.found_s for each in own if each.found_s]
+        counts = [sum(h.has_test for h in own), sum(h.has_cause for h in own)] * is_examined
+        lines.append(
+            page.row(
+                f"{name} {len(own)}",
+                tuning,
+                f"{len(times_s)} of {len(own)}",
+                sum(each <= 120 for each in times_s),
+                f"{page.middle(times_s)} s" if times_s else "",
+                *counts,
+                page.names(each.bug for each in own if not each.found_s),
+            )
+        )
+    return lines
+
+
 def main() -> None:
     """Hunt, and print a line for each hunt and for each version."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
@@ -167,11 +194,17 @@ def main() -> None:
     parser.add_argument("--examine", action="store_true", help="wait for the cause and the test")
     parser.add_argument("--jobs", type=int, default=1, help="hunts at a time")
     parser.add_argument("--keep", type=Path, help="a folder for the runs and the output")
+    page.add_write_option(parser)
     options = parser.parse_args()
+    page.refuse_beside_write(parser, options, "aside", "only", "before", "without", "keep")
+    if options.write and options.store != RAFTKV:
+        parser.error(f"--write stores the table of {RAFTKV}; leave out --store")
     known, names = {bug.name: bug for bug in bugs_of(options.store)}, options.only or []
     if unknown := [name for name in names if name not in known]:
         parser.error(f"no such bug: {', '.join(unknown)}")
     wanted = [known[name] for name in names] or bugs(options.store, aside=options.aside)
+    if options.write:
+        wanted += bugs(RAFTKV, aside=True)
 
     def printed(task: tuple[Labrys, Bug]) -> Hunted:
         done = hunt(*task, options)
@@ -185,6 +218,9 @@ def main() -> None:
         with ThreadPoolExecutor(options.jobs) as pool:
             hunts = [*pool.map(printed, [(rig, bug) for bug in wanted for rig in compared])]
     print(*summary(hunts, is_examined=options.examine), sep="\n")
+    if options.write:
+        lines = table(hunts, is_examined=options.examine)
+        page.write("On real nodes", lines, "benchmarks.real_hunts", sys.argv[1:])
 
 
 if __name__ == "__main__":

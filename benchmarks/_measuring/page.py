@@ -3,8 +3,9 @@
 import argparse
 import re
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
+from statistics import median
 from typing import Final
 
 from labrys.control.store._provenance.git import checkout_at
@@ -19,6 +20,15 @@ def add_write_option(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--write", action="store_true", help=f"replace the table in {PAGE.name}")
 
 
+def refuse_beside_write(
+    parser: argparse.ArgumentParser, options: argparse.Namespace, *others: str
+) -> None:
+    """Refuse the options with which a result would not be what the page says about its table."""
+    given = [f"--{name}" for name in others if getattr(options, name)]
+    if options.write and given:
+        parser.error(f"--write stores the whole table for this labrys; leave out {given[0]}")
+
+
 def commit() -> str:
     """Return the commit that is measured, with a mark if labrys itself has uncommitted changes."""
     checkout = checkout_at(Path(__file__).resolve().parent, ())
@@ -29,6 +39,16 @@ def commit() -> str:
 def row(*cells: object) -> str:
     """Return one line of a table."""
     return f"| {' | '.join(map(str, cells))} |"
+
+
+def names(bugs: Iterable[str]) -> str:
+    """Return a cell that lists these bugs."""
+    return ", ".join(f"`{bug}`" for bug in bugs)
+
+
+def middle(values: Sequence[float]) -> str:
+    """Return a cell with the rounded median, which is empty if there are no values."""
+    return f"{median(values):.0f}" if values else ""
 
 
 def heading(*columns: str) -> str:

@@ -33,8 +33,9 @@ class Result(NamedTuple):
     hunt: Hunt
     group: str = "tuned"
     """The group of its bug, if that is a planted one."""
+    bug: str = ""
 
-    def row(self, bug: str) -> str:
+    def row(self) -> str:
         """Return its line of the table that begins with `HEADING`."""
         runs, cpu_s, finding, shrunk = self.hunt
         text = described(finding) if finding else _missed(runs)
@@ -44,7 +45,7 @@ class Result(NamedTuple):
         elif shrunk:
             text += f"; not shrunk in {shrunk.cpu_s:.1f} CPU s"
         return (
-            f"{bug:<44}{self.rig.name:<16}{self.first_seed:5}  {'yes' if finding else 'no':<6}"
+            f"{self.bug:<44}{self.rig.name:<16}{self.first_seed:5}  {'yes' if finding else 'no':<6}"
             f"{cpu_s:6.1f}{len(runs):7}  {text}"
         )
 

@@ -27,6 +27,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import IO, Any, Final, NamedTuple
 
+from benchmarks._measuring import page
 from benchmarks._measuring.command_line import first_seeds, run_main
 from benchmarks._measuring.results import described, verdicts
 from benchmarks._measuring.rig import Labrys
@@ -43,6 +44,15 @@ _APPLICATIONS: Final = {
 }
 _STEPS: Final = re.compile(r"^ *[\d.]+  (heal:|control run:|simulated)", re.MULTILINE)
 _WARM_UP: Final = {"time_limit": 1, "rate": 20, "seed": 1, "native": True}
+_HEADING: Final = page.heading(
+    "Application",
+    "First seed",
+    "Faults per CPU minute",
+    "Pairs",
+    "CPU seconds until the last new pair",
+    "Seeds",
+    "Share of the final phase",
+)
 
 
 class Measured(NamedTuple):
@@ -51,6 +61,15 @@ class Measured(NamedTuple):
     per_minute: float
     first_hits_s: dict[tuple[str, str], float]
     """By kind of fault and role: the CPU time until it first took effect."""
+    seeds: str = ""
+    """How many seeds had each verdict."""
+    final_share: float = 0.0
+
+    def row(self, name: str, seed: int) -> str:
+        """Return its row of the manual's table."""
+        last_s = max(self.first_hits_s.values(), default=0)
+        figures = f"{self.per_minute:.0f}", len(self.first_hits_s), f"{last_s:.0f}"
+        return page.row(f"`{name}`", seed, *figures, self.seeds, f"{self.final_share:.0%}")
 
 
 class Ledgers:
@@ -124,7 +143,7 @@ def measure(rig: Labrys, name: str, seed: int, budget_s: float) -> Measured:
     for run in hunt.runs:
         if run.verdict != "valid":
             print(f"  {described(run)}: {run.why}")
-    return Measured(rate, first_hits_s)
+    return Measured(rate, first_hits_s, verdicts(hunt.runs), final_s / hunt.cpu_s)
 
 
 def comparison(before: Sequence[Measured], now: Sequence[Measured]) -> str:
@@ -157,6 +176,7 @@ def _warm_up(rig: Labrys, name: str) -> None:
 def main(arguments: Sequence[str]) -> int:
     """Print a line for each hunt, and how today's labrys compares."""
     options = parsed(arguments, "benchmarks.applications", __doc__, _APPLICATIONS, 120)
+    seeds, table = first_seeds(options), [_HEADING]
     with installed(options) as compared, TemporaryDirectory(prefix="shop-") as shop, chdir(shop):
         _write_shop()
         print(
@@ -167,10 +187,12 @@ def main(arguments: Sequence[str]) -> int:
             hunts = []
             for rig in compared:
                 _warm_up(rig, name)
-                seeds, budget_s = first_seeds(options), options.cpu_seconds
-                hunts.append([measure(rig, name, seed, budget_s) for seed in seeds])
+                hunts.append([measure(rig, name, seed, options.cpu_seconds) for seed in seeds])
+            table += (one.row(name, seed) for seed, one in zip(seeds, hunts[-1], strict=True))
             if options.before and any(one.per_minute for one in hunts[0]):
                 print(f"{name}, beside {options.before}: {comparison(*hunts)}")
+    if options.write:
+        page.write("Hunts of real applications", table, "benchmarks.applications", arguments)
     return 0
 
 

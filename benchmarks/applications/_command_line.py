@@ -8,6 +8,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
+from benchmarks._measuring import page
 from benchmarks._measuring.command_line import add_seed_options, positive
 from benchmarks._measuring.rig import Labrys, rigs
 
@@ -28,7 +29,9 @@ def parsed(
     add("names", nargs="*", metavar="NAME", help=f"{', '.join(names)} (default: all)")
     add("--cpu-seconds", type=positive, default=cpu_s, metavar="S", help="default: %(default)s")
     add_seed_options(parser, 1)
+    page.add_write_option(parser)
     options = parser.parse_args(arguments)
+    page.refuse_beside_write(parser, options, "before")
     if unknown := {*options.names} - {*names}:
         parser.error(f"no such application: {', '.join(sorted(unknown))}")
     options.names = options.names or [*names]

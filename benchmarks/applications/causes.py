@@ -20,6 +20,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final, NamedTuple
 
+from benchmarks._measuring import page
 from benchmarks._measuring.command_line import first_seeds, run_main
 from benchmarks._measuring.rig import Labrys
 from benchmarks._measuring.running import json_lines, run_until
@@ -103,8 +104,11 @@ def _has_invalid_run(project: Path) -> bool:
     return False
 
 
-def measure(rig: Labrys, name: str, seed: int, budget_s: float) -> None:
-    """Hunt the bug of an application, get its test, fix it, and print what each step has cost."""
+def measure(rig: Labrys, name: str, seed: int, budget_s: float) -> str:
+    """Hunt the bug of an application, get its test, fix it, and print what each step has cost.
+
+    Returns the row of the manual's table.
+    """
     bug = _BUGS[name]
     with TemporaryDirectory(prefix="causes-") as folder:
         project = Path(folder)
@@ -123,7 +127,7 @@ def measure(rig: Labrys, name: str, seed: int, budget_s: float) -> None:
         hunt = _labrys(rig, project, ["hunt", *bug.words, f"--seed={seed}", "--jobs=1"], budget_s)
         if not hunt.lines[-1]["groups"]:
             print(f"{name:<10}{rig.name:<10}{seed:5}  not found in {hunt.cpu_s:.0f} CPU s")
-            return
+            return page.row(f"`{name}`", seed, "not found", *[""] * 5)
         made, file_s = hunt.lines[-1].get("findings", [{}])[0].get("test"), hunt.cpu_s
         if not (made and made["path"]):
             shrunk = _labrys(
@@ -142,17 +146,23 @@ def measure(rig: Labrys, name: str, seed: int, budget_s: float) -> None:
         f"{file_s:7.1f}{size['faults']:8}{size['operations']:12}{test.cpu_s:6.0f}  "
         f"{test.lines[-1]['verdict']}\n  {group['name']}: {group['smallest']['why']}"
     )
+    times = (f"{cpu_s:.0f}" for cpu_s in (hunt.found_s, hunt.cause_s, file_s))
+    after = f"{test.cpu_s:.0f}, {test.lines[-1]['verdict']}"
+    return page.row(f"`{name}`", seed, *times, size["faults"], size["operations"], after)
 
 
 def main(arguments: Sequence[str]) -> int:
     """Print a line and a headline for each application and each labrys."""
     options = parsed(arguments, "benchmarks.applications.causes", __doc__, _BUGS, 600)
+    columns = "Finding", "Cause", "Test file", "Its faults", "Its operations", "After the fix"
+    table = [page.heading("Application", "First seed", *columns)]
     with installed(options) as compared:
         print("name      labrys     from  finding  cause   file  faults  operations  test")
         for name in options.names:
             for seed in first_seeds(options):
-                for rig in compared:
-                    measure(rig, name, seed, options.cpu_seconds)
+                table += (measure(rig, name, seed, options.cpu_seconds) for rig in compared)
+    if options.write:
+        page.write("After a finding", table, "benchmarks.applications.causes", arguments)
     return 0
 
 

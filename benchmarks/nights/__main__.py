@@ -2,6 +2,7 @@
 
 python -m benchmarks.nights find       # hunt and shrink the bugs of bugs.yaml, and judge headlines
 python -m benchmarks.nights edit       # run those regression tests after edits and fixes
+python -m benchmarks.nights table      # both, for both sets of bugs; `--write` stores the table
 python -m benchmarks.nights month      # thirty nights of one project with the generated CI job
 python -m benchmarks.nights correct    # a suite of short tests of correct systems
 """
@@ -10,6 +11,7 @@ import argparse
 from collections.abc import Sequence
 from pathlib import Path
 
+from benchmarks._measuring import page
 from benchmarks._measuring.command_line import positive, run_main
 from benchmarks.nights import _correct, _month, _regressions
 from benchmarks.nights._projects import catalogue
@@ -23,7 +25,7 @@ def main(arguments: Sequence[str]) -> int:
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("part", choices=("find", "edit", "month", "correct"))
+    parser.add_argument("part", choices=("find", "edit", "table", "month", "correct"))
     names = [bug.name for bug in known.bugs]
     parser.add_argument("--bug", action="append", choices=names, metavar="NAME", help="only this")
     parser.add_argument("--aside", action="store_true", help="the bugs that were set aside")
@@ -41,13 +43,25 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument(
         "--runs", type=positive, default=1000, help="of correct systems (default: %(default)s)"
     )
+    page.add_write_option(parser)
     options = parser.parse_args(arguments)
+    if options.part == "table":
+        if options.bug or options.aside:
+            parser.error("`table` takes all bugs; use `find` and `edit` with --bug or --aside")
+        table = _regressions.table(known, options.seed)
+        print(*table, sep="\n")
+        if options.write:
+            page.write("Regression tests", table, "benchmarks.nights", arguments)
+        return 0
+    if options.write:
+        parser.error("--write stores the result of `table`")
     wanted = options.bug or [bug.name for bug in known.bugs if bug.is_aside == options.aside]
     bugs = [bug for bug in known.bugs if bug.name in wanted]
     if options.part == "find":
-        is_met = _regressions.find(known, bugs, options.tests, options.seed)
+        agreeing = _regressions.find(known, bugs, options.tests, options.seed)
+        is_met = agreeing >= _regressions.HEADLINES * len(bugs)
     elif options.part == "edit":
-        is_met = _regressions.edit(known, bugs, options.tests)
+        is_met = _regressions.edit(known, bugs, options.tests).meets_goals
     elif options.part == "month":
         is_met = _month.play(options.seconds)
     else:

@@ -8,8 +8,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
-from typing import Final
+from typing import Final, NamedTuple
 
+from benchmarks._measuring import page
 from benchmarks._measuring.running import has_announced_finding
 from benchmarks.nights._commands import labrys
 from benchmarks.nights._projects import Bug, Catalogue, Edits
@@ -28,11 +29,58 @@ _HUNT_S, _SHRINK_S = 120, 20
 _HUNT_ASIDE_S: Final = 180
 """The bugs that were set aside include slower programs with several roles."""
 _GOALS: Final = {"harmless edits": 0.98, "partial fixes": 11 / 12, "right fixes": 1.0}
-_HEADLINES: Final = 11 / 12
+HEADLINES: Final = 11 / 12
+"""The share of the bugs whose headline should agree with the true cause."""
 
 
-def find(catalogue: Catalogue, bugs: Sequence[Bug], tests: Path, seed: int) -> bool:
-    """Print the headline of each bug, and write its regression test unless that exists."""
+class Edited(NamedTuple):
+    """How the regression tests have fared. The counts are by the sort of edit."""
+
+    tried: Counter[str]
+    right: Counter[str]
+    passing_s: Sequence[float]
+
+    @property
+    def meets_goals(self) -> bool:
+        """Whether enough verdicts of each sort are right."""
+        return all(self.right[sort] >= share * self.tried[sort] for sort, share in _GOALS.items())
+
+    def share(self, sort: str) -> str:
+        """Return how many verdicts of this sort are right, or nothing if there were none."""
+        return f"{self.right[sort]} of {self.tried[sort]}" if self.tried[sort] else ""
+
+
+def table(catalogue: Catalogue, seed: int) -> list[str]:
+    """Make new regression tests for both sets of bugs, run them, and return the manual's table."""
+    columns = []
+    for is_aside in False, True:
+        bugs = [bug for bug in catalogue.bugs if bug.is_aside == is_aside]
+        with TemporaryDirectory(prefix="nights-") as folder:
+            agreeing = find(catalogue, bugs, Path(folder), seed)
+            tested = [bug for bug in bugs if Path(folder, f"{bug.name}.yaml").exists()]
+            columns.append(_column(len(bugs), agreeing, edit(catalogue, tested, Path(folder))))
+    rows = (page.row(name, *(column[name] for column in columns)) for name in columns[0])
+    return [page.heading("Measurement", "First set", "Second set"), *rows]
+
+
+def _column(bugs: int, agreeing: int, edited: Edited) -> dict[str, str]:
+    longest = f"{max(edited.passing_s):.0f}" if edited.passing_s else ""
+    return {
+        "Bugs that are found and get a test": f"{edited.tried['right fixes']} of {bugs}",
+        "Headlines that agree with the true cause": f"{agreeing} of {bugs}",
+        "Tests that still fail after a harmless edit": edited.share("harmless edits"),
+        "Tests that still fail after a partial fix": edited.share("partial fixes"),
+        "Tests that pass after the right fix": edited.share("right fixes"),
+        "Median CPU seconds of a test that passes": page.middle(edited.passing_s),
+        "The longest of those tests": longest,
+    }
+
+
+def find(catalogue: Catalogue, bugs: Sequence[Bug], tests: Path, seed: int) -> int:
+    """Print the headline of each bug, and write its regression test unless that exists.
+
+    Returns how many headlines agree with the true cause.
+    """
     tests.mkdir(parents=True, exist_ok=True)
     agreeing = 0
     for bug in bugs:
@@ -49,7 +97,7 @@ def find(catalogue: Catalogue, bugs: Sequence[Bug], tests: Path, seed: int) -> b
                     shutil.copy(folder / line["spec"], test)
                 print(f"  {'shrunk' if shrunk.lines else 'NOT shrunk'} in {shrunk.cpu_s:.1f} CPU s")
     print(f"{agreeing} of {len(bugs)} headlines blame the faults of the true cause")
-    return agreeing >= _HEADLINES * len(bugs)
+    return agreeing
 
 
 def _hunted(bug: Bug, folder: Path, seed: int) -> Path | None:
@@ -87,8 +135,8 @@ def _names_the_cause(bug: Bug, run: Path) -> bool:
     return agrees
 
 
-def edit(catalogue: Catalogue, bugs: Sequence[Bug], tests: Path) -> bool:
-    """Run each regression test after each edit, and return whether all goals are met."""
+def edit(catalogue: Catalogue, bugs: Sequence[Bug], tests: Path) -> Edited:
+    """Run each regression test after each edit, and print its verdict."""
     tried: Counter[str] = Counter()
     right: Counter[str] = Counter()
     passing_s = []
@@ -113,7 +161,7 @@ def edit(catalogue: Catalogue, bugs: Sequence[Bug], tests: Path) -> bool:
         print(f"{sort}: {right[sort]} of {tried[sort]} verdicts are right")
     if passing_s:
         print(f"a passing test takes {median(passing_s):.1f} CPU s, at most {max(passing_s):.1f}")
-    return all(right[sort] >= share * tried[sort] for sort, share in _GOALS.items())
+    return Edited(tried, right, passing_s)
 
 
 def _tested(catalogue: Catalogue, bug: Bug, edits: Edits, test: Path) -> tuple[str, float]:

@@ -3,6 +3,7 @@
     python -m benchmarks.published prove
     python -m benchmarks.published hunt --before fd9ee7b2
     python -m benchmarks.published hunt --bug pysyncobj-forgets-term --first-seeds 1
+    python -m benchmarks.published hunt --write    # also the set-aside bugs; replaces the table
     python -m benchmarks.published fixed
     python -m benchmarks.published newest
 
@@ -10,11 +11,12 @@ After Ctrl-C the totals so far are printed.
 """
 
 import argparse
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
+from benchmarks._measuring import page, tables
 from benchmarks._measuring.command_line import (
     add_seed_options,
     add_without_option,
@@ -39,6 +41,14 @@ _HUNTS: Final = {
     "newest": ("hunt the newest version of each program", 1, 180),
 }
 """For each command that hunts: its help, and its default first seeds and CPU seconds."""
+_COLLECTIONS: Final = (
+    (1, 20, "Yes, and so did seed 1"),
+    (21, 30, "Only the order of the seeds"),
+    (31, 34, "No"),
+)
+"""The numbers of the bugs that were collected together, and whether they guided the tuning."""
+_NATIVE: Final = {"duckdb", "etcd", "nats-server", "postgresql", "redis-server", "sqlite", "turso"}
+"""The programs that are not written in Python."""
 
 
 def prove(bugs: Sequence[Bug], jobs: int) -> int:
@@ -74,7 +84,7 @@ def prove(bugs: Sequence[Bug], jobs: int) -> int:
     return int(proved + not_provoked < len(bugs))
 
 
-def hunt_broken(plan: Plan, bugs: Sequence[Bug], budget_s: float, runs_dir: Path) -> int:
+def hunt_broken(plan: Plan, bugs: Sequence[Bug], budget_s: float, runs_dir: Path) -> list[Result]:
     """Hunt each bug, and print the results and their totals."""
     results: list[Result] = []
     try:
@@ -84,7 +94,24 @@ def hunt_broken(plan: Plan, bugs: Sequence[Bug], budget_s: float, runs_dir: Path
         for rig in plan.rigs:
             if own := [one for one in results if one.rig == rig]:
                 print(f"{rig.name:<16}{found(own)}")
-    return 0
+    return results
+
+
+def table(bugs: Sequence[Bug], results: Sequence[Result]) -> list[str]:
+    """Return the manual's table: the bugs in the order of their collection, and by language."""
+
+    def of(chosen: Iterable[Bug]) -> list[Result]:
+        names = {bug.name for bug in chosen}
+        return [one for one in results if one.bug in names]
+
+    sets = [
+        tables.Bugs(f"{low} to {high}", tuning, of(b for b in bugs if low <= b.number <= high))
+        for low, high, tuning in _COLLECTIONS
+    ]
+    for name, is_native in ("Those in Python", False), ("Those in Go, C, C++ or Rust", True):
+        chosen = of(bug for bug in bugs if (bug.program in _NATIVE) == is_native)
+        sets.append(tables.Bugs(name, "Most", chosen, lists_misses=False))
+    return [*tables.found(sets)]
 
 
 def hunt_others(plan: Plan, targets: Sequence[Target], budget_s: float, runs_dir: Path) -> int:
@@ -105,11 +132,14 @@ def main(arguments: Sequence[str]) -> int:
     parser = _parser()
     options = parser.parse_args(arguments)
     bugs = catalogue(aside=options.aside)
+    if options.write:
+        page.refuse_beside_write(parser, options, "bug", "aside", "before", "without")
+        bugs += catalogue(aside=True)
     if unknown := {*options.bug} - {bug.name for bug in bugs}:
         names = ", ".join(bug.name for bug in bugs)
         parser.error(f"--bug {', '.join(sorted(unknown))}: no such bug; choose from {names}")
     bugs = [bug for bug in bugs if bug.name in options.bug or not options.bug]
-    if options.aside:
+    if any(bug.is_aside for bug in bugs):
         copy_aside_programs()
     if options.command == "prove":
         return prove(bugs, options.jobs)
@@ -117,7 +147,12 @@ def main(arguments: Sequence[str]) -> int:
         compared = rigs(options.before, Path(folder), options.without)
         plan = Plan(compared, first_seeds(options), options.jobs)
         if options.command == "hunt":
-            return hunt_broken(plan, bugs, options.cpu_seconds, options.runs_dir)
+            results = hunt_broken(plan, bugs, options.cpu_seconds, options.runs_dir)
+            if options.write:
+                page.write(
+                    "Published bugs", table(bugs, results), "benchmarks.published", arguments
+                )
+            return 0
         if options.command == "fixed":
             targets = [Target(bug.system_file(), bug.fixed) for bug in bugs]
         else:
@@ -159,6 +194,8 @@ def _parser() -> argparse.ArgumentParser:
             metavar="FOLDER",
             help="where failing runs are kept (default: %(default)s)",
         )
+    parser.set_defaults(write=False)
+    page.add_write_option(commands.choices["hunt"])
     for command in commands.choices.values():
         add = command.add_argument
         add("--bug", nargs="+", action="extend", default=[], metavar="NAME", help="default: all")

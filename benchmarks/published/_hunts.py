@@ -53,8 +53,8 @@ def hunt_bugs(
     print(HEADING)
     tasks = [*product(plan.first_seeds, bugs, plan.rigs)]
     for (first, bug, rig), hunt in each(searched, tasks, plan.jobs):
-        result = Result(rig, first, hunt)
-        print(result.row(bug.name))
+        result = Result(rig, first, hunt, bug=bug.name)
+        print(result.row())
         yield result
 
 

@@ -42,8 +42,8 @@ def hunt_bugs(
     print(HEADING)
     tasks = [*product(plan.first_seeds, bugs, plan.rigs)]
     for (first, bug, rig), hunt in each(hunted, tasks, plan.jobs):
-        result = Result(rig, first, hunt, bug.group)
-        print(result.row(str(bug)))
+        result = Result(rig, first, hunt, bug.group, str(bug))
+        print(result.row())
         yield result
 
 
