@@ -1,4 +1,4 @@
-# Every kind of fault that raftkv has on real nodes, once. `upgrade` would need a second version.
+# Every kind of fault that raftkv has on real nodes, once. `upgrade` needs versions.py.
 - {at_s: 0.5, hold_s: 1.5, kind: partition}
 - {at_s: 0.5, hold_s: 1.5, kind: slow-cpu, options: {targets: [[n2]]}}
 - {at_s: 3, hold_s: 1, kind: freeze, options: {targets: [[n1]]}}
