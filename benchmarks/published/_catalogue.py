@@ -32,6 +32,8 @@ class Bug(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The name of its system file in `programs/`."""
     not_provoked: str = ""
     """Why its directed spec does not show the bug. It is empty if the spec proves the bug."""
+    checker: str = ""
+    """The only checker whose failures count, if the broken version has other bugs too."""
 
     @property
     def is_aside(self) -> bool:

@@ -100,6 +100,8 @@ def search(
         for run in hunt.runs:
             if run.verdict != "invalid" or not run.path:
                 continue
+            if bug.checker and bug.checker not in _checkers(run):
+                continue
             if failures := only_when_broken(run, rig.test(fixed.in_spec(run.spec()))):
                 return Hunt(runs, cpu_s, run._replace(failures=failures))
         if all(run.verdict == "error" for run in hunt.runs):
@@ -115,8 +117,11 @@ def only_when_broken(broken: Run, fixed: Run) -> list[str]:
     """
     if fixed.verdict == "error":
         return []
-    checkers = {name.partition(":")[0] for name in fixed.failures}
-    return [name for name in broken.failures if name.partition(":")[0] not in checkers]
+    return [name for name in broken.failures if name.partition(":")[0] not in _checkers(fixed)]
+
+
+def _checkers(run: Run) -> set[str]:
+    return {name.partition(":")[0] for name in run.failures}
 
 
 def _warm_up(plan: Plan, targets: Iterable[Target]) -> None:

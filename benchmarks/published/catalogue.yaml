@@ -197,6 +197,7 @@
   reference: nats-server pull request 6469, which is commit 66cfd5004 of 2.10.26
   summary: A new consumer leader that gets an acknowledgement for a delivery of the old leader skips ahead, and never delivers the earlier messages again.
   system: nats_cluster.py
+  checker: log  # This version also loses appends after a power failure, which involves no consumer.
   not_provoked: An acknowledgement must outlive an election, and an earlier delivery must also be lost. Three short runs with kills or partitions showed no failure.
 - number: 23
   name: postgres-merge-loses-update

@@ -104,6 +104,13 @@ def test_otherwise_the_hunt_continues_from_the_next_seed(control, tmp_path):
     assert (found.finding.seed, found.cpu_s) == (6, 20)
 
 
+@pytest.mark.parametrize(("checker", "counts"), [("linearizable", True), ("log", False)])
+def test_only_the_checker_that_the_catalogue_names_counts(checker, counts, tmp_path):
+    bug = msgspec.structs.replace(TUNING[0], checker=checker)
+    found = search(Scripted(tmp_path, ("valid", [])), bug, 1, 10, tmp_path)
+    assert (found.finding is not None) == counts
+
+
 def test_the_budget_covers_all_hunts_of_a_bug(tmp_path):
     controls = [("invalid", ["linearizable:lost"])] * 2
     found = search(Scripted(tmp_path, *controls), TUNING[0], 1, 20, tmp_path)
