@@ -69,7 +69,7 @@ def test_the_readme_and_its_five_guides_have_at_most_8000_words() -> None:
     ("benchmark", "tuned", "set_aside"),
     [
         ("Published bugs", ["1 to 20"], ["21 to 30", "31 to 34"]),
-        ("Bugs seeded in three", ["`yardstick`"], ["`planted-aside`"]),
+        ("Bugs seeded in two", ["`yardstick`"], ["`planted-aside`"]),
         ("Bugs seeded in the Raft", ["`clients-alone`"], []),
         ("Those bugs in Docker", ["Those 27"], ["The other 26"]),
     ],
