@@ -1,7 +1,9 @@
 """Bounds the work of the default hunt for a dozen kinds of bugs.
 
-Counts do not depend on the load of the machine. If a change exceeds a bound, compare the hits of
-the seed that it has changed, as `benchmarks.counts` describes, before you blame bad luck.
+Counts do not depend on the load of the machine. But a seed with thread delays differs between
+builds of Python, so the bounds of `race` and `expired-lease` allow for both a hit and a miss there.
+If a change exceeds a bound, compare the hits of the seed that it has changed, as
+`benchmarks.counts` describes, before you blame bad luck.
 """
 
 import pytest
@@ -13,6 +15,8 @@ pytestmark = pytest.mark.integration(needs="native")
 BOUNDS = {
     "half-transfer": (Work(3, 10, 300, 3), Work(14, 30, 1500, 14)),
     "job-runs-twice": (Work(3, 12, 300, 3), Work(20, 50, 1500, 20)),
+    "race": (Work(4, 12, 1400, 4), Work(16, 25, 3300, 34)),
+    "expired-lease": (Work(6, 20, 1400, 5), Work(24, 40, 5000, 49)),
     "cut-response": (Work(3, 8, 300, 3), Work(20, 45, 800, 20)),
     "stuck-worker": (Work(4, 10, 1800, 3), Work(17, 36, 5000, 16)),
     "leaked-lock": (Work(3, 8, 1800, 3), Work(28, 56, 16_000, 28)),
@@ -24,51 +28,24 @@ BOUNDS = {
 }
 """The most work until the finding, and until the end of the hunt."""
 UNLUCKY = {
+    ("expired-lease", 1001): (Work(15, 42, 5800, 15), Work(24, 45, 17_000, 49)),
     ("crash-in-command", 1001): (Work(5, 31, 1000, 5), Work(60, 160, 5800, 60)),
     ("first-start", 1001): (Work(10, 65, 1700, 10), Work(55, 130, 5600, 55)),
     ("first-start", 2001): (Work(10, 65, 1700, 10), Work(46, 160, 4400, 46)),
 }
 """These first seeds need more work, and do not loosen the bounds of the others."""
-FIRST_SEEDS = [1, 1001, 2001]
-TOTALS = {
-    "race": (Work(12, 36, 4200, 12), Work(48, 75, 9900, 102)),
-    "expired-lease": (Work(27, 82, 8600, 25), Work(72, 125, 27_000, 147)),
-}
-"""The most work for all first seeds together, for the bugs that depend on exact timing.
-
-Some of their findings vanish when any request is removed, so shrinking uses up its budget. Which
-first seed gets such a finding changes with every change of a seed, and with the build of Python.
-"""
-
-
-def is_within(counted, bounds):
-    return all(
-        0 < count <= most
-        for work, bound in zip(counted, bounds, strict=True)
-        for count, most in zip(work, bound, strict=True)
-    )
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.nightly_cases("001|worker|lock|write|crash|start|replication")
-@pytest.mark.parametrize("first", FIRST_SEEDS)
-@pytest.mark.parametrize("bug", [bug for bug in BUGS if bug not in TOTALS])
+@pytest.mark.nightly_cases("001|lease|worker|lock|write|crash|start|replication")
+@pytest.mark.parametrize("first", [1, 1001, 2001])
+@pytest.mark.parametrize("bug", BUGS)
 def test_a_hunt_finds_a_bug_and_ends_within_its_bounds(bug, first):
     bounds = UNLUCKY.get((bug, first), BOUNDS[bug])
     hits, *counted = hunt(Labrys(), bug, first, seeds=bounds[0].runs)
     assert hits == 1
-    assert is_within(counted, bounds), repr(counted)
-
-
-@pytest.mark.timeout(900)
-@pytest.mark.nightly_cases("lease")
-@pytest.mark.parametrize("bug", TOTALS)
-def test_the_hunts_of_a_bug_of_timing_end_within_their_bounds_together(bug):
-    hunts = [hunt(Labrys(), bug, first, seeds=TOTALS[bug][0].runs) for first in FIRST_SEEDS]
-    hits, *stages = zip(*hunts, strict=True)
-    totals = [map(sum, zip(*works, strict=True)) for works in stages]
-    assert hits == (1, 1, 1)
-    assert is_within(totals, TOTALS[bug]), repr(hunts)
+    for work, bound in zip(counted, bounds, strict=True):
+        assert all(0 < n <= most for n, most in zip(work, bound, strict=True)), repr(counted)
 
 
 @pytest.mark.nightly
