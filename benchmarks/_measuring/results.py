@@ -1,7 +1,7 @@
 """The results of many hunts, and their totals in words."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from statistics import median
 from typing import Final, NamedTuple
 
@@ -55,6 +55,12 @@ def count_found(results: Sequence[Result]) -> int:
     return sum(one.hunt.finding is not None for one in results)
 
 
+def by_first_seed(results: Sequence[Result]) -> Iterator[tuple[int, list[Result]]]:
+    """Yield each first seed with its results."""
+    for first in sorted({one.first_seed for one in results}):
+        yield first, [one for one in results if one.first_seed == first]
+
+
 def per_minute(results: Sequence[Result]) -> float:
     """Return how many bugs the hunts found per CPU minute."""
     return count_found(results) / sum(one.hunt.cpu_s for one in results) * 60
@@ -65,10 +71,9 @@ def found(results: Sequence[Result]) -> str:
     cpu_s = sum(one.hunt.cpu_s for one in results)
     text = f"{count_found(results)} of {len(results)} found in {cpu_s:.0f} CPU s: "
     text += f"{per_minute(results):.2f} bugs a CPU minute"
-    firsts = sorted({one.first_seed for one in results})
-    if len(firsts) == 1:
+    groups = [group for _, group in by_first_seed(results)]
+    if len(groups) == 1:
         return text
-    groups = [[one for one in results if one.first_seed == first] for first in firsts]
     shares = ", ".join(f"{count_found(group)} of {len(group)}" for group in groups)
     return f"{text}; by first seed {shares}"
 

@@ -5,7 +5,7 @@ from statistics import median
 from typing import NamedTuple
 
 from benchmarks._measuring import page
-from benchmarks._measuring.results import Result, are_small, count_found, verdicts_of
+from benchmarks._measuring.results import Result, are_small, by_first_seed, count_found, verdicts_of
 
 
 class Bugs(NamedTuple):
@@ -23,7 +23,7 @@ def found(sets: Iterable[Bugs]) -> Iterator[str]:
     columns = "First seed", "Found", "CPU seconds to a finding", "Seeds in a miss", "Missed"
     yield page.heading("Bugs", "Guided the tuning", *columns)
     for bugs in sets:
-        for first, results in _by_first_seed(bugs.results):
+        for first, results in by_first_seed(bugs.results):
             missed = [one for one in results if not one.hunt.finding]
             yield page.row(
                 bugs.name,
@@ -39,7 +39,7 @@ def found(sets: Iterable[Bugs]) -> Iterator[str]:
 def shrunk(all_results: Sequence[Result]) -> Iterator[str]:
     """Yield the table of what shrinking has left of the findings."""
     yield page.heading("First seed", "Faults", "Operations", "Small findings")
-    for first, results in _by_first_seed([one for one in all_results if one.hunt.shrunk]):
+    for first, results in by_first_seed([one for one in all_results if one.hunt.shrunk]):
         sizes = [one.hunt.shrunk for one in results if one.hunt.shrunk]
         yield page.row(
             first,
@@ -52,11 +52,6 @@ def shrunk(all_results: Sequence[Result]) -> Iterator[str]:
 def false_alarms(all_results: Sequence[Result]) -> Iterator[str]:
     """Yield the table of the verdicts of correct stores."""
     yield page.heading("First seed", "Valid", "Inconclusive", "Errors", "False alarms")
-    for first, results in _by_first_seed(all_results):
+    for first, results in by_first_seed(all_results):
         counts = verdicts_of(results)
         yield page.row(first, *(counts[name] for name in ("valid", "unknown", "error", "invalid")))
-
-
-def _by_first_seed(results: Sequence[Result]) -> Iterator[tuple[int, list[Result]]]:
-    for first in sorted({one.first_seed for one in results}):
-        yield first, [one for one in results if one.first_seed == first]
