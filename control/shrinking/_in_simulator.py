@@ -5,6 +5,7 @@ import shlex
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
+from functools import partial
 from pathlib import Path
 from threading import Event
 from typing import Final
@@ -17,13 +18,14 @@ from labrys.control._terminal.status import status
 from labrys.control.environments._backends.table import SIM, backend_for
 from labrys.control.errors import LabrysError
 from labrys.control.interruption import Interruption, _Deadline
+from labrys.control.judging._failures.causes import can_show_as
 from labrys.control.judging._failures.conclusion import from_current_folder
 from labrys.control.judging._failures.names import Failure, failures_of
 from labrys.control.run._experiments.cause_search import NoCause
 from labrys.control.run._experiments.late_failures import can_be_loaded, short_tests
 from labrys.control.run._experiments.listed import in_environment, with_played_moves
 from labrys.control.run._experiments.needed_faults import INTERRUPTED, borrow_cause, needs_in_words
-from labrys.control.run._experiments.runner import runner_for
+from labrys.control.run._experiments.runner import Runner, runner_for
 from labrys.control.run._experiments.second_run import Repetition
 from labrys.control.run._experiments.trials import Over
 from labrys.control.run._experiments.workers import Workers
@@ -69,15 +71,18 @@ def examine_in_simulator(
     with temporary_folder("twin") as folder, scripts_sealed(is_foreign):
         try:
             with status("trying the failure in the simulator"):
-                twin = simulated_twin(run, failure, folder, stop, _SEARCH_S)
+                twin = simulated_twin(run, failure, folder, stop, _SEARCH_S, or_related=True)
         except NoCause as error:
             return _unexamined(run, INTERRUPTED if interruption.count else str(error), say)
-        same = next(it for it in failures_of(twin.read_results() or {}) if failure.is_shown_by(it))
-        say(f"  simulator  shows the same failure, {same.name}; its cause and test follow")
+        seen = [*failures_of(twin.read_results() or {})]
+        same = next(filter(failure.is_shown_by, seen), None)
+        shown = same or next(each for each in seen if can_show_as(failure.cause, each.cause))
+        which = "the same" if same else "a related"
+        say(f"  simulator  shows {which} failure, {shown.name}; its cause and test follow")
         idle = Workers(lambda *_: None, folder, interruption, 1, on_own_cores=False)
         with closing(idle) as workers:
-            examined = examine(twin, same.name, workers, say, may_repeat=False, real=run)
-        if cause := needs_in_words(twin.read_results() or {}, same.name):
+            examined = examine(twin, shown.name, workers, say, may_repeat=False, real=run)
+        if cause := needs_in_words(twin.read_results() or {}, shown.name):
             borrow_cause(run, failure, cause)
     # Whether the twin repeats exactly says nothing about the real run.
     return examined._replace(repetition=Repetition(), instead=failure.name)
@@ -106,30 +111,52 @@ def _unexamined(run: RunDirectory, why: str, say: Callable[[str], None]) -> Exam
 
 
 def simulated_twin(
-    run: RunDirectory, failure: Failure, runs_dir: Path, stop: Event, seconds: float
+    run: RunDirectory,
+    failure: Failure,
+    runs_dir: Path,
+    stop: Event,
+    seconds: float,
+    *,
+    or_related: bool = False,
 ) -> RunDirectory:
     """Return a simulated run that fails in the same way, and begins within these seconds.
 
-    Raises NoCause if there is none.
+    With `or_related`, another symptom of the same bug is the second choice. Raises NoCause if there
+    is no such run.
     """
     until_s, tries = time.monotonic() + seconds, 0
+    runner_of = partial(runner_for, runs_dir=runs_dir, jobs=1, stop=stop, to_the_end=False)
+    related: dict[Failure, Spec] = {}
     try:
-        with runner_for(failure, runs_dir, jobs=1, stop=stop, to_the_end=False) as runner:
+        with runner_of(failure) as runner:
             for spec in _simulated_tests(run, failure):
                 fetch_for(spec)
-                if runner.attempt_all([spec]) != [None] and (twin := runner.take_failed()):
+                if twin := _failed_run(runner, spec):
                     return twin
-                if runner.error is not None:
-                    raise NoCause(f"the simulator cannot run this test: {runner.error}")
+                if or_related and (other := runner.related_to(spec)):
+                    related.setdefault(other, spec)
                 tries += 1
                 if time.monotonic() > until_s:
                     break
+        for other, spec in related.items():
+            with runner_of(other) as runner:
+                if twin := _failed_run(runner, spec):
+                    return twin
     except LabrysError as error:
         why = masked(str(error)).partition("; ")[0]
         raise NoCause(f"the simulator cannot run this test: {why}") from error
     except Over:
         raise NoCause("there was no time to simulate it") from None
     raise NoCause(f"the simulator did not show this failure in {counted(tries, 'run')}")
+
+
+def _failed_run(runner: Runner, spec: Spec) -> RunDirectory | None:
+    """Return the run of a test if it shows the runner's failure. Raises NoCause after an error."""
+    if runner.attempt_all([spec]) != [None] and (run := runner.take_failed()):
+        return run
+    if runner.error is not None:
+        raise NoCause(f"the simulator cannot run this test: {runner.error}")
+    return None
 
 
 def _simulated_tests(run: RunDirectory, failure: Failure) -> Iterator[Spec]:

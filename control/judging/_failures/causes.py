@@ -87,9 +87,9 @@ def are_alike(kind: str, other: str | None) -> bool:
 def can_show_as(kind: str, other: str) -> bool:
     """Whether a rerun of a failure may have the other kind of finding.
 
-    Two reads of a list disagree only if one of them has seen a write before it was lost.
+    A lost write makes two reads of a list disagree if one of them happens to have seen it.
     """
-    return are_alike(kind, other) or (kind, other) == ("reads-disagree", kinds.LOST)
+    return are_alike(kind, other) or {kind, other} == {"reads-disagree", kinds.LOST}
 
 
 def always_together(runs_of: Mapping[str, frozenset[int]]) -> list[list[str]]:

@@ -83,8 +83,8 @@ class Cause(NamedTuple):
     """Whether it has also passed without each group, and with every other kind in its place."""
     load: str = ""
     """If it appears without a fault: what it takes instead, if that is known; see `names`."""
-    related: str = ""
-    """The name of a related failure that a rerun has shown in its place."""
+    related: names.Failure | None = None
+    """A related failure that a rerun has shown in its place."""
     had_faults: bool = True
     in_a_row: int = 0
     """The number of faults, if it took several that directly follow each other."""
@@ -93,7 +93,7 @@ class Cause(NamedTuple):
 
     def sentence(self) -> str:
         """Return what was proved, and no more."""
-        seen_as = f" A rerun showed it as {self.related}." if self.related else ""
+        seen_as = f" A rerun showed it as {self.related.name}." if self.related else ""
         if not self.triggers:
             first = ["This also fails without any fault."] * self.had_faults
             return " ".join([*first, *filter(None, [_LOADS.get(self.load)])]) + seen_as

@@ -262,7 +262,7 @@ class CauseSearch:
 
     def _without_faults(self, needs: Needs, tried: Tried | None = None) -> Cause:
         """Find out which requests a failure takes that needs no fault."""
-        cause = Cause(needs, related=tried.related if tried else "", had_faults=bool(self._kinds))
+        cause = Cause(needs, related=tried.related if tried else None, had_faults=bool(self._kinds))
         if not self._has_excerpts:
             return cause
         tests, have_passed = _excerpts(self._excerpts, None), True
@@ -294,7 +294,7 @@ class CauseSearch:
             sides = own[0].sides if len(own) == 1 else ""
             group = [Trigger(kind, nodes, sides, kind in faults_in_file_of(found.spec.system))]
             for trigger, tried in self._swapped(found, kind, group):
-                if tried.has_failed and tried.related in ("", found.tried.related):
+                if tried.has_failed and tried.related in (None, found.tried.related):
                     group.append(trigger)
                 has_missed = any(each.has_missed for each in tried.strikes)
                 # One unhandled error can have a different message after each kind of fault.

@@ -45,8 +45,8 @@ class Tried(NamedTuple):
     work: int = 0
     sighting: Sighting | None = None
     """The failure, if it has appeared again."""
-    related: str = ""
-    """Otherwise the name of a failure that the same bug can have, such as a missing write."""
+    related: Failure | None = None
+    """Otherwise a failure that the same bug can have, such as a missing write."""
     has_passed: bool = False
     """Whether the run came to its end, and was checked for the failure without showing it."""
     has_error: bool = False
@@ -62,7 +62,7 @@ class Tried(NamedTuple):
     @property
     def has_failed(self) -> bool:
         """Whether it has shown the failure, or a related one."""
-        return self.sighting is not None or bool(self.related)
+        return self.sighting is not None or self.related is not None
 
 
 class _Job(NamedTuple):
@@ -127,6 +127,10 @@ class Runner:
     def attempt_all(self, specs: Sequence[Spec]) -> list[Sighting | None]:
         """Try tests with different seeds, and keep the first run that fails. Raises Over."""
         return self._attempt_all([*map(self._attempt_of, specs)])
+
+    def related_to(self, spec: Spec) -> Failure | None:
+        """Return the related failure that an attempt of this test has shown instead, if any."""
+        return self._tried[_key_of(self._attempt_of(spec))].related
 
     @property
     def error(self) -> str | None:
@@ -259,7 +263,7 @@ def _matched(failure: Failure, spec: Spec, outcome: Outcome) -> Tried:
     return Tried(
         work_of(outcome.run, results),
         sighting,
-        related[0][0].name if related and sighting is None else "",
+        related[0][0] if related and sighting is None else None,
         has_passed=not has_failed and _could_have_shown(failure, outcome),
         has_error=bool(results["errors"]),
         error="".join(results["errors"][:1]).partition("\n")[0],

@@ -6,6 +6,7 @@ from tests.control.run.test_confirmation import COMPACTING, CRASH_IN_COMPACTION,
 
 from labrys.control.interruption import Interruption
 from labrys.control.judging._failures.names import failures_of
+from labrys.control.shrinking import _in_simulator
 from labrys.control.shrinking._in_simulator import examine_in_simulator
 from labrys.control.store.run_directory import SPEC, _write_spec
 
@@ -41,6 +42,24 @@ def test_a_failure_that_does_not_recur_gets_the_reason_and_the_command(tmp_path)
     assert "labrys replay" in said
     assert result.test.path is None
     assert not (run.path / "regression.yaml").exists()
+
+
+@pytest.mark.parametrize(("kind", "is_related"), [("lost", True), ("stale", False)])
+def test_a_lost_write_gets_its_test_from_reads_that_disagree(
+    tmp_path, monkeypatch, kind, is_related
+):
+    """A simulated client reads the write before it is lost, which a real one may not."""
+    monkeypatch.setattr(_in_simulator, "_SEARCH_S", 0)
+    cut = {"away": ["partition"]}
+    moves = [cut, cut | {"restart": "kill", "read_last": True}] * 3
+    fields = {"nodes": 3, "workload": "append", "concurrency": 9, "no_invariants": True}
+    run = simulated(tmp_path, **fields, moves=moves, bug="lose-tail")
+    file = run.path / "results.json"
+    assert "reads-disagree" in file.read_text()
+    file.write_text(file.read_text().replace("reads-disagree", kind))
+    result, said = examined(run, env="netns")
+    assert ("shows a related failure, linearizable:reads-disagree" in said) == is_related, said
+    assert bool(result.test.path) == is_related
 
 
 def test_scripts_that_were_written_for_containers_change_no_file_of_this_machine(tmp_path):

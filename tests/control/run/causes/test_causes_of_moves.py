@@ -49,4 +49,5 @@ def test_only_a_store_that_never_flushes_is_spared_power_failures(
 
 def test_lists_that_disagree_can_show_as_a_loss_but_not_as_a_stale_read():
     assert can_show_as("reads-disagree", "lost")
+    assert can_show_as("lost", "reads-disagree")
     assert not can_show_as("reads-disagree", "stale")
