@@ -29,7 +29,7 @@ from labrys.control.run._experiments.player import Player
 from labrys.control.run._experiments.runner import Runner
 from labrys.control.run._experiments.second_run import Repetition, from_nothing, repetition_of
 from labrys.control.run._experiments.sightings import Sighting, sighting_of
-from labrys.control.run._experiments.times import steps_of
+from labrys.control.run._experiments.times import operations_of
 from labrys.control.run._experiments.trials import Found, Over, Trials
 from labrys.control.run._experiments.work import work_of
 from labrys.control.shrinking._first_proof import at_first_proof
@@ -39,7 +39,7 @@ from labrys.control.shrinking._test_file import in_yaml, keep_command
 from labrys.control.shrinking.search import Search
 from labrys.control.shrinking.size import Size, size_of_run
 from labrys.control.shrinking.story import story
-from labrys.control.spec.spec import Spec
+from labrys.control.store.plans import operations_in
 from labrys.control.store.run_directory import _REGRESSION, RunDirectory, write_atomically
 
 _WORK: Final = 6_000
@@ -131,7 +131,7 @@ def _smaller(runs: Runner, run: RunDirectory, sighting: Sighting) -> Found | Non
     search: Search | MoveSearch | None = None
 
     def is_over() -> bool:
-        return search is not None and (runs.work >= work_max or _is_small(search.best.spec))
+        return search is not None and (runs.work >= work_max or _is_small(search.best, runs.failed))
 
     trials = Trials(lambda spec: runs.attempt_all([spec])[0], is_over=is_over)
     if (search := search_from(runs, run, sighting, trials, 1)) is None:
@@ -142,8 +142,13 @@ def _smaller(runs: Runner, run: RunDirectory, sighting: Sighting) -> Found | Non
     return search.best
 
 
-def _is_small(spec: Spec) -> bool:
+def _is_small(found: Found, run: RunDirectory) -> bool:
+    """Calls that its run has skipped, for lack of a result, count as little as in its `Size`."""
+    spec = found.spec
     if isinstance(spec.moves, list):
         return len(spec.moves) <= _FEW_MOVES
-    operations, faults = steps_of(spec)
-    return operations <= _FEW_OPERATIONS and faults <= _FEW_FAULTS
+    if len(spec.fault_plan) > _FEW_FAULTS:
+        return False
+    listed = operations_of(spec)
+    later = sum(each.at_s > found.sighting.ended_s for each in listed)
+    return min(len(listed), len(operations_in(run)) + later) <= _FEW_OPERATIONS

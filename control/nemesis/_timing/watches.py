@@ -113,7 +113,12 @@ class _Request(NamedTuple):
 
     @property
     def place(self) -> str:
-        return self.op.f if self.op.key is None else f"{self.op.f} on {self.op.key}"
+        return place_of_request(self.op.f, self.op.key)
+
+
+def place_of_request(f: str, key: str | None) -> str:
+    """Return the words for a request that the option `matching` of a fault is compared with."""
+    return f if key is None else f"{f} on {key}"
 
 
 class RequestWatch(Watch):

@@ -32,6 +32,7 @@ from labrys.control.run._experiments.written import as_written
 from labrys.control.run.lifecycle import run_test
 from labrys.control.shrinking import smaller
 from labrys.control.shrinking._first_test import _in_few_rounds
+from labrys.control.shrinking._regression import _is_small
 from labrys.control.shrinking._test_file import in_yaml
 from labrys.control.shrinking.command import _chosen, shrink_and_print
 from labrys.control.shrinking.ddmin import ddmin
@@ -336,10 +337,13 @@ def test_the_last_fault_alone_is_found_in_few_tries_though_another_node_leads_th
     assert best.seconds < 1
 
 
-def test_a_fault_falls_sooner_in_a_request_that_no_longer_waits_for_others() -> None:
+@pytest.mark.parametrize(
+    ("alone_s", "with_others_s"), [(0, 0.04), (0.21, 0.04)], ids=["no queue", "no connection"]
+)
+def test_a_fault_follows_a_request_that_takes_another_time_alone(alone_s, with_others_s) -> None:
     def attempt(spec: Spec) -> Sighting | None:
         keys = [each.key for each in smaller.operations_of(spec)]
-        queued_s = 0.04 * ("k1" in keys)
+        queued_s = with_others_s if "k1" in keys else alone_s
         delays = [fault.plan["after_s"] - queued_s for fault in spec.fault_plan]
         has_hit = "k0" in keys and any(0.005 < delay_s < 0.02 for delay_s in delays)
         writes = tuple(smaller.operations_of(spec))
@@ -351,6 +355,14 @@ def test_a_fault_falls_sooner_in_a_request_that_no_longer_waits_for_others() -> 
     search = Search(Found(spec, attempt(spec)), Trials(attempt), tries_max=1)
     search.run()
     assert [each.key for each in smaller.operations_of(search.best.spec)] == ["k0"]
+
+
+@pytest.mark.parametrize(("matching", "is_shifted"), [("^write on k0$", True), ("on k1$", False)])
+def test_a_fault_is_not_shifted_in_a_request_that_is_gone(matching, is_shifted) -> None:
+    fault = kill(0, "n1")
+    fault["plan"] |= {"at": "request", "within_s": 1, "after_s": 0.055, "matching": matching}
+    spec = spec_of([fault], [write(0.1, 0, 1, "k0")])
+    assert bool([*smaller._shifted_in_requests(spec)]) == is_shifted
 
 
 def test_the_search_ends_although_placing_a_fault_and_rounding_its_time_undo_each_other() -> None:
@@ -848,6 +860,21 @@ def test_evidence_stays_at_the_node_to_which_its_client_had_moved(tmp_path: Path
     (evidence,), _ = _planned(done, history, [moved.call])
     assert done.spec().node_names[evidence.worker % 3] == moved.invoke.node
     assert evidence.value == moved.invoke.value
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(("failed_s", "is_small"), [(1.5, True), (0.05, False)])
+def test_calls_that_were_skipped_do_not_make_a_test_large(tmp_path, failed_s, is_small) -> None:
+    system = str(Path(__file__).parents[2] / "promises" / "services" / "stock.py")
+    cancel = {"worker": 0, "f": "cancel", "key": "k0", "value": {"order": {"result_of": 1}}}
+    operations = [
+        {"at_s": 0, "worker": 0, "f": "add", "key": "k0", "value": {"stock": 1}},
+        {"at_s": 0.02, "worker": 0, "f": "place", "key": "k0", "value": {"quantity": 3, "as": 1}},
+        *(cancel | {"at_s": turn / 10} for turn in range(1, 11)),
+    ]
+    spec = resolve({"env": "sim", "system": system, "operations": operations, "time_limit": 2})
+    done = run_test(spec, tmp_path, interruption=Interruption(), say=print, draw=False).run
+    assert _is_small(Found(spec, Sighting("it fails", "k0", failed_s)), done) == is_small
 
 
 @pytest.mark.integration
