@@ -57,6 +57,7 @@ class Purpose(NamedTuple):
     delays_threads: bool = False
     outlasts_clients: bool = False
     """Whether each fault lasts until the clients have timed out and disconnected."""
+    has_patient_clients: bool = True
     overloads: bool = False
     has_large_values: bool = False
     is_fresh: bool = False
@@ -83,7 +84,7 @@ class Purpose(NamedTuple):
         faults = {kind: self._options(subject, kind, count) for kind, count in episodes.items()}
         fields = seed.fields(self._sizes(seed, sum(episodes.values()))) | seed.faults(faults)
         seeks_rare_race = self.delays_threads and seed.turn > 0  # All clients must keep sending.
-        if not (self.outlasts_clients or self.overloads or seeks_rare_race):
+        if self.has_patient_clients and not seeks_rare_race:
             fields |= seed.patient_clients(fields)
         clients = fields["concurrency"]
         options = {
@@ -173,13 +174,20 @@ RACES: Final = Purpose(
 COMMANDS: Final = Purpose({_OWN: 6}, added=_KILL)
 BUSY_STOPS: Final = Purpose({"restart": 1.5}, Subject.workers)
 STOPS: Final = Purpose({"restart": 1.5}, added=_CRASHES | _CUTS)
-PAUSES: Final = Purpose({"pause": 3, "answers": 2, "partition": 1}, rate=40)
+PAUSES: Final = Purpose(
+    {"pause": 3, "answers": 2, "partition": 1}, rate=40, has_patient_clients=False
+)
+"""Patient clients meet these faults in `RESETS` and `RACES`."""
 POWER: Final = Purpose(
     {"power": 2}, lambda subject: subject.roles_with_data, added=_KILL | {_OWN: 4}
 )
 RACING_CRASHES: Final = Purpose({"kill": 1, "power": 1.5}, rate=40, delays_threads=True)
-ABANDONED: Final = Purpose({"pause": 12}, rate=100, delays_threads=True, outlasts_clients=True)
-OVERLOAD: Final = Purpose({"pause": 1.5, "kill": 1.5}, Subject.dependencies, overloads=True)
+ABANDONED: Final = Purpose(
+    {"pause": 12}, rate=100, delays_threads=True, outlasts_clients=True, has_patient_clients=False
+)
+OVERLOAD: Final = Purpose(
+    {"pause": 1.5, "kill": 1.5}, Subject.dependencies, overloads=True, has_patient_clients=False
+)
 DISK_ERRORS: Final = POWER._replace(episodes={"disk": 2}, added=_KILL, has_large_values=True)
 PIECES: Final = Purpose(
     {"fragment": 1, "answers": 2}, Subject.dependencies, cuts=True, has_large_values=True
