@@ -28,6 +28,8 @@ from labrys.control.systems.builtin.etcd import Etcd
 _DIVERGENCE: Final = "agreement:divergence"
 _WENT_BACK: Final = f"{_DIVERGENCE}|the-revision-went-back"
 _LOSS: Final = f"{_WENT_BACK}|linearizable:"
+_STALE: Final = "stale|the-revision-went-back"
+_LOST_DATA: Final = f"{_DIVERGENCE}|two-leaders|:lost"
 _FIRST_REVISION: Final = "a-watch-(skipped|lost-a-part-of)-its-first-revision"
 _OLD: Final = ("3.4.16", "3.5.1")
 _OLDER: Final = (*_OLD, "3.4.23")
@@ -50,10 +52,14 @@ class Row(NamedTuple):
     nodes: int | None = None
     also: Sequence[str] = ()
     """Other broken releases, in which no other row has the same symptom."""
+    unless: str | None = None
+    """A pattern for a failure that this bug cannot cause, and that explains its symptom."""
 
     def may_explain(self, run: Run) -> bool:
         """Whether a run has this bug's symptom, as far as its failures show."""
-        return any(re.search(self.failure, name) for name in run.failures)
+        names = "\n".join(run.failures)
+        is_other = self.unless is not None and re.search(self.unless, names)
+        return bool(re.search(self.failure, names)) and not is_other
 
     def explains(self, run: Run) -> bool:
         """Whether a stored run has all of this bug's symptoms."""
@@ -79,7 +85,7 @@ ROWS: Final = (
     Row("20221 early notification", "3.5.16", "3.5.30", "notification-came-before", also=_OLDER),
     Row("20221 early event", "3.5.16", "3.5.30", "an-event-came-before", also=_OLDER),
     Row("20271 panic about a page", "3.5.16", "3.5.30", "logs:", "Page expected to be"),
-    Row("20418 stale read after a pause", "3.5.16", "3.5.30", "stale|the-revision-went-back"),
+    Row("20418 stale read after a pause", "3.5.16", "3.5.30", _STALE, unless=_LOST_DATA),
 )
 OUT_OF_REACH: Final = {"14571 enabling auth": "no client enables authentication"}
 """These rows are available, and count as missed without a hunt."""
