@@ -47,8 +47,6 @@ _COLLECTIONS: Final = (
     (31, 34, "No"),
 )
 """The numbers of the bugs that were collected together, and whether they guided the tuning."""
-_NATIVE: Final = {"duckdb", "etcd", "nats-server", "postgresql", "redis-server", "sqlite", "turso"}
-"""The programs that are not written in Python."""
 
 
 def prove(bugs: Sequence[Bug], jobs: int) -> int:
@@ -109,7 +107,7 @@ def table(bugs: Sequence[Bug], results: Sequence[Result]) -> list[str]:
         for low, high, tuning in _COLLECTIONS
     ]
     for name, is_native in ("Those in Python", False), ("Those in Go, C, C++ or Rust", True):
-        chosen = of(bug for bug in bugs if (bug.program in _NATIVE) == is_native)
+        chosen = of(bug for bug in bugs if (bug.language != "Python") == is_native)
         sets.append(tables.Bugs(name, "Most", chosen, lists_misses=False))
     return [*tables.found(sets)]
 

@@ -23,6 +23,7 @@ class Bug(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Its place in the order in which the bugs were collected."""
     name: str
     program: str
+    language: Literal["Python", "Go", "C", "C++", "Rust"]
     category: Literal["storage", "replication", "job queue", "connection pool", "lock", "server"]
     broken: str
     fixed: str

@@ -2,6 +2,7 @@
 - number: 1
   name: pysyncobj-forgets-term
   program: pysyncobj
+  language: Python
   category: replication
   broken: 0.3.15
   fixed: 0.3.16
@@ -11,6 +12,7 @@
 - number: 2
   name: sqlitedict-early-autocommit
   program: sqlitedict
+  language: Python
   category: storage
   broken: 1.6.0
   fixed: 1.7.0
@@ -20,6 +22,7 @@
 - number: 3
   name: redis-py-cancelled-request
   program: redis-py
+  language: Python
   category: connection pool
   broken: 4.5.1
   fixed: 4.5.5
@@ -29,6 +32,7 @@
 - number: 4
   name: portalocker-unlinks-late
   program: portalocker
+  language: Python
   category: lock
   broken: 3.2.0
   fixed: 4.0.0
@@ -38,6 +42,7 @@
 - number: 5
   name: httpcore-pool-timeout
   program: httpcore
+  language: Python
   category: connection pool
   broken: 0.14.6
   fixed: 0.14.7
@@ -47,6 +52,7 @@
 - number: 6
   name: rq-worker-exits
   program: rq
+  language: Python
   category: job queue
   broken: 1.7.0
   fixed: 1.8.0
@@ -56,6 +62,7 @@
 - number: 7
   name: huey-file-lock-race
   program: huey
+  language: Python
   category: lock
   broken: 3.0.1
   fixed: 3.0.2
@@ -65,6 +72,7 @@
 - number: 8
   name: etcd-responds-before-log
   program: etcd
+  language: Go
   category: storage
   broken: 3.4.16
   fixed: debian
@@ -74,6 +82,7 @@
 - number: 9
   name: dramatiq-threads-die
   program: dramatiq
+  language: Python
   category: job queue
   broken: 1.5.0
   fixed: 1.6.0
@@ -83,6 +92,7 @@
 - number: 10
   name: redis-manifest-not-flushed
   program: redis-server
+  language: C
   category: storage
   broken: 7.0.0
   fixed: 7.0.4
@@ -92,6 +102,7 @@
 - number: 11
   name: redis-py-pool-deadlock
   program: redis-py
+  language: Python
   category: connection pool
   broken: 5.0.1
   fixed: 5.0.2
@@ -101,6 +112,7 @@
 - number: 12
   name: pickledb-overwrites-file
   program: pickledb
+  language: Python
   category: storage
   broken: 0.9.2
   fixed: 1.1.1
@@ -110,6 +122,7 @@
 - number: 13
   name: filelock-shared-by-threads
   program: filelock
+  language: Python
   category: lock
   broken: 3.10.7
   fixed: 3.11.0
@@ -119,6 +132,7 @@
 - number: 14
   name: persist-queue-forgets-taken
   program: persist-queue
+  language: Python
   category: job queue
   broken: 0.4.0
   fixed: 0.4.1
@@ -128,6 +142,7 @@
 - number: 15
   name: psycopg-pool-gives-up
   program: psycopg-pool
+  language: Python
   category: connection pool
   broken: 3.1.1
   fixed: 3.1.2
@@ -137,6 +152,7 @@
 - number: 16
   name: arq-status-not-found
   program: arq
+  language: Python
   category: job queue
   broken: 0.24.0
   fixed: 0.25.0
@@ -146,6 +162,7 @@
 - number: 17
   name: postgres-serializable-insert
   program: postgresql
+  language: C
   category: storage
   broken: "12.3"
   fixed: "13.2"
@@ -155,6 +172,7 @@
 - number: 18
   name: etcd-snapshot-after-log
   program: etcd
+  language: Go
   category: replication
   broken: 3.4.7
   fixed: 3.4.9
@@ -164,6 +182,7 @@
 - number: 19
   name: waitress-closes-selected
   program: waitress
+  language: Python
   category: server
   broken: 2.1.1
   fixed: 2.1.2
@@ -173,6 +192,7 @@
 - number: 20
   name: zodb-stale-cache
   program: ZODB
+  language: Python
   category: storage
   broken: 5.5.1
   fixed: 5.6.0
@@ -182,6 +202,7 @@
 - number: 21
   name: duckdb-appends-to-torn-log
   program: duckdb
+  language: C++
   category: storage
   broken: 1.1.3
   fixed: 1.2.0
@@ -191,6 +212,7 @@
 - number: 22
   name: nats-consumer-skips-messages
   program: nats-server
+  language: Go
   category: replication
   broken: 2.10.25
   fixed: 2.10.26
@@ -202,6 +224,7 @@
 - number: 23
   name: postgres-merge-loses-update
   program: postgresql
+  language: C
   category: storage
   broken: "17.6"
   fixed: "17.7"
@@ -211,6 +234,7 @@
 - number: 24
   name: sqlite-wal-reset
   program: sqlite
+  language: C
   category: storage
   broken: 3.51.2.0
   fixed: 3.51.3.0
@@ -221,6 +245,7 @@
 - number: 25
   name: turso-loses-first-log
   program: turso
+  language: Rust
   category: storage
   broken: 0.7.2
   fixed: 0.8.0
@@ -230,6 +255,7 @@
 - number: 26
   name: etcd-defrag-reuses-file
   program: etcd
+  language: Go
   category: storage
   broken: 3.4.3
   fixed: 3.4.7
@@ -239,6 +265,7 @@
 - number: 27
   name: aiohttp-connector-deadlock
   program: aiohttp
+  language: Python
   category: connection pool
   broken: 3.10.10
   fixed: 3.10.11
@@ -248,6 +275,7 @@
 - number: 28
   name: anyio-stream-drops-item
   program: anyio
+  language: Python
   category: job queue
   broken: 4.3.0
   fixed: 4.4.0
@@ -257,6 +285,7 @@
 - number: 29
   name: aiorwlock-cancelled-waiter
   program: aiorwlock
+  language: Python
   category: lock
   broken: 1.5.0
   fixed: 1.5.1
@@ -266,6 +295,7 @@
 - number: 30
   name: aiohttp-file-replaced
   program: aiohttp
+  language: Python
   category: server
   broken: 3.11.9
   fixed: 3.11.10

@@ -2,6 +2,7 @@
 - number: 31
   name: pysyncobj-keeps-dead-connection
   program: pysyncobj
+  language: Python
   category: replication
   broken: 0.3.11
   fixed: 0.3.12
@@ -11,6 +12,7 @@
 - number: 32
   name: pysyncobj-lock-expiry-crashes
   program: pysyncobj
+  language: Python
   category: replication
   broken: 0.3.4
   fixed: 0.3.5
@@ -20,6 +22,7 @@
 - number: 33
   name: etcd-replays-grant
   program: etcd
+  language: Go
   category: replication
   broken: 3.4.7
   fixed: 3.4.9
@@ -29,6 +32,7 @@
 - number: 34
   name: postgres-skips-standby-at-start
   program: postgresql
+  language: C
   category: replication
   broken: "14.12"
   fixed: "14.20"
