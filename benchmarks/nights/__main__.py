@@ -10,11 +10,14 @@ python -m benchmarks.nights correct    # a suite of short tests of correct syste
 import argparse
 from collections.abc import Sequence
 from pathlib import Path
+from typing import Final
 
 from benchmarks._measuring import page
 from benchmarks._measuring.command_line import positive, run_main
 from benchmarks.nights import _correct, _month, _regressions
 from benchmarks.nights._projects import catalogue
+
+_TESTS: Final = Path("runs/nights")
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -33,9 +36,8 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument(
         "--tests",
         type=Path,
-        default=Path("runs/nights"),
         metavar="DIR",
-        help="the folder of the regression tests (default: %(default)s)",
+        help=f"the folder of the regression tests (default: {_TESTS})",
     )
     parser.add_argument(
         "--seconds", type=positive, default=10, help="for the runs of a night (default: 10)"
@@ -46,22 +48,26 @@ def main(arguments: Sequence[str]) -> int:
     page.add_write_option(parser)
     options = parser.parse_args(arguments)
     if options.part == "table":
-        if options.bug or options.aside:
-            parser.error("`table` takes all bugs; use `find` and `edit` with --bug or --aside")
-        table = _regressions.table(known, options.seed)
+        if options.bug or options.aside or options.tests:
+            parser.error(
+                "`table` makes new tests for all bugs; "
+                "use `find` and `edit` with --bug, --aside or --tests"
+            )
+        table, is_met = _regressions.table(known, options.seed)
         print(*table, sep="\n")
         if options.write:
             page.write("Regression tests", table, "benchmarks.nights", arguments)
-        return 0
+        return 0 if is_met else 1
     if options.write:
         parser.error("--write stores the result of `table`")
     wanted = options.bug or [bug.name for bug in known.bugs if bug.is_aside == options.aside]
     bugs = [bug for bug in known.bugs if bug.name in wanted]
+    tests = options.tests or _TESTS
     if options.part == "find":
-        agreeing = _regressions.find(known, bugs, options.tests, options.seed)
+        agreeing = _regressions.find(known, bugs, tests, options.seed)
         is_met = agreeing >= _regressions.HEADLINES * len(bugs)
     elif options.part == "edit":
-        is_met = _regressions.edit(known, bugs, options.tests).meets_goals
+        is_met = _regressions.edit(known, bugs, tests).meets_goals
     elif options.part == "month":
         is_met = _month.play(options.seconds)
     else:

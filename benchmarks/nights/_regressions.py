@@ -50,17 +50,22 @@ class Edited(NamedTuple):
         return f"{self.right[sort]} of {self.tried[sort]}" if self.tried[sort] else ""
 
 
-def table(catalogue: Catalogue, seed: int) -> list[str]:
-    """Make new regression tests for both sets of bugs, run them, and return the manual's table."""
-    columns = []
+def table(catalogue: Catalogue, seed: int) -> tuple[list[str], bool]:
+    """Make new regression tests for both sets of bugs, and run them.
+
+    Returns the manual's table, and whether all goals are met.
+    """
+    columns, is_met = [], True
     for is_aside in False, True:
         bugs = [bug for bug in catalogue.bugs if bug.is_aside == is_aside]
         with TemporaryDirectory(prefix="nights-") as folder:
             agreeing = find(catalogue, bugs, Path(folder), seed)
             tested = [bug for bug in bugs if Path(folder, f"{bug.name}.yaml").exists()]
-            columns.append(_column(len(bugs), agreeing, edit(catalogue, tested, Path(folder))))
+            edited = edit(catalogue, tested, Path(folder))
+        columns.append(_column(len(bugs), agreeing, edited))
+        is_met &= tested == bugs and agreeing >= HEADLINES * len(bugs) and edited.meets_goals
     rows = (page.row(name, *(column[name] for column in columns)) for name in columns[0])
-    return [page.heading("Measurement", "First set", "Second set"), *rows]
+    return [page.heading("Measurement", "First set", "Second set"), *rows], is_met
 
 
 def _column(bugs: int, agreeing: int, edited: Edited) -> dict[str, str]:

@@ -100,6 +100,12 @@ def test_a_bug_of_etcd_that_is_not_hunted_counts_as_missed():
     assert rows == ["| 1 | 1 of 14 | 13766 crash under load |"]
 
 
+@pytest.mark.parametrize(("others", "counts"), [([], True), (["agreement:divergence"], False)])
+def test_lost_data_does_not_count_as_a_stale_read_of_etcd(others, counts):
+    run = Run(1, "invalid", ["assertions:failed-assert:the-revision-went-back", *others])
+    assert etcd_record.ROWS[-1].may_explain(run) == counts
+
+
 def test_a_bug_without_a_regression_test_stays_in_the_totals():
     tried, right = Counter({"right fixes": 11}), Counter({"right fixes": 9})
     column = _regressions._column(13, 10, _regressions.Edited(tried, right, [4, 8, 30]))
@@ -115,6 +121,7 @@ def test_a_bug_without_a_regression_test_stays_in_the_totals():
         (etcd_record.main, "--release 3.5.1", "leave out --release"),
         (applications.main, "--before HEAD", "leave out --before"),
         (nights.main, "month", "stores the result of `table`"),
+        (nights.main, "table --tests old", "makes new tests"),
     ],
 )
 def test_a_part_of_a_table_is_not_written(manual, capsys, main, words, why):
