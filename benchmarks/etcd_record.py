@@ -57,13 +57,13 @@ class Row(NamedTuple):
 
     def may_explain(self, run: Run) -> bool:
         """Whether a run has this bug's symptom, as far as its failures show."""
-        names = "\n".join(run.failures)
-        is_other = self.unless is not None and re.search(self.unless, names)
-        return bool(re.search(self.failure, names)) and not is_other
+        return any(re.search(self.failure, name) for name in run.failures)
 
     def explains(self, run: Run) -> bool:
         """Whether a stored run has all of this bug's symptoms."""
         if not run.path or not self.may_explain(run):
+            return False
+        if self.unless and any(re.search(self.unless, name) for name in run.failures):
             return False
         losses = "".join(path.read_text() for path in run.path.glob("losses.jsonl"))
         logs = "".join(log.read_text(errors="replace") for log in run.path.glob("nodes/*/log"))

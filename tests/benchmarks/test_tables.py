@@ -101,9 +101,12 @@ def test_a_bug_of_etcd_that_is_not_hunted_counts_as_missed():
 
 
 @pytest.mark.parametrize(("others", "counts"), [([], True), (["agreement:divergence"], False)])
-def test_lost_data_does_not_count_as_a_stale_read_of_etcd(others, counts):
-    run = Run(1, "invalid", ["assertions:failed-assert:the-revision-went-back", *others])
-    assert etcd_record.ROWS[-1].may_explain(run) == counts
+def test_lost_data_does_not_count_as_a_stale_read_of_etcd(tmp_path, others, counts):
+    (tmp_path / "test.yaml").write_text("nodes: 3")
+    failures = ["assertions:failed-assert:the-revision-went-back", *others]
+    run = Run(1, "invalid", failures, path=tmp_path)
+    assert etcd_record.ROWS[-1].explains(run) == counts
+    assert etcd_record.ROWS[-1].may_explain(run), "a fixed release with this run is not cleared"
 
 
 def test_a_bug_without_a_regression_test_stays_in_the_totals():
