@@ -18,7 +18,6 @@ from labrys.control._terminal.status import status
 from labrys.control.environments._backends.table import SIM, backend_for
 from labrys.control.errors import LabrysError
 from labrys.control.interruption import Interruption, _Deadline
-from labrys.control.judging._failures.causes import can_show_as
 from labrys.control.judging._failures.conclusion import from_current_folder
 from labrys.control.judging._failures.names import Failure, failures_of
 from labrys.control.run._experiments.cause_search import NoCause
@@ -71,13 +70,11 @@ def examine_in_simulator(
     with temporary_folder("twin") as folder, scripts_sealed(is_foreign):
         try:
             with status("trying the failure in the simulator"):
-                twin = simulated_twin(run, failure, folder, stop, _SEARCH_S, or_related=True)
+                twin, like = simulated_twin(run, failure, folder, stop, _SEARCH_S, or_related=True)
         except NoCause as error:
             return _unexamined(run, INTERRUPTED if interruption.count else str(error), say)
-        seen = [*failures_of(twin.read_results() or {})]
-        same = next(filter(failure.is_shown_by, seen), None)
-        shown = same or next(each for each in seen if can_show_as(failure.cause, each.cause))
-        which = "the same" if same else "a related"
+        shown = next(filter(like.is_shown_by, failures_of(twin.read_results() or {})))
+        which = "the same" if like == failure else "a related"
         say(f"  simulator  shows {which} failure, {shown.name}; its cause and test follow")
         idle = Workers(lambda *_: None, folder, interruption, 1, on_own_cores=False)
         with closing(idle) as workers:
@@ -118,8 +115,8 @@ def simulated_twin(
     seconds: float,
     *,
     or_related: bool = False,
-) -> RunDirectory:
-    """Return a simulated run that fails in the same way, and begins within these seconds.
+) -> tuple[RunDirectory, Failure]:
+    """Return a simulated run that begins within these seconds, and the failure that it shares.
 
     With `or_related`, another symptom of the same bug is the second choice. Raises NoCause if there
     is no such run.
@@ -132,7 +129,7 @@ def simulated_twin(
             for spec in _simulated_tests(run, failure):
                 fetch_for(spec)
                 if twin := _failed_run(runner, spec):
-                    return twin
+                    return twin, failure
                 if or_related and (other := runner.related_to(spec)):
                     related.setdefault(other, spec)
                 tries += 1
@@ -141,7 +138,7 @@ def simulated_twin(
         for other, spec in related.items():
             with runner_of(other) as runner:
                 if twin := _failed_run(runner, spec):
-                    return twin
+                    return twin, other
     except LabrysError as error:
         why = masked(str(error)).partition("; ")[0]
         raise NoCause(f"the simulator cannot run this test: {why}") from error

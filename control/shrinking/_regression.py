@@ -150,5 +150,7 @@ def _is_small(found: Found, run: RunDirectory) -> bool:
     if len(spec.fault_plan) > _FEW_FAULTS:
         return False
     listed = operations_of(spec)
+    if len(listed) <= _FEW_OPERATIONS:
+        return True
     later = sum(each.at_s > found.sighting.ended_s for each in listed)
-    return min(len(listed), len(operations_in(run)) + later) <= _FEW_OPERATIONS
+    return len(operations_in(run)) + later <= _FEW_OPERATIONS

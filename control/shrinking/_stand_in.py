@@ -33,7 +33,7 @@ def stand_in_for(
         say("long run   trying the operations and faults around the failure")
     if is_real or is_long:
         with suppress(NoCause):
-            found = simulated_twin(run, failure, runs_dir, interruption.asked, simulated_s)
+            found, _ = simulated_twin(run, failure, runs_dir, interruption.asked, simulated_s)
     if is_real and found is not None:
         say("simulator  shows the failure too, so it is shrunk there")
     elif is_real and not interruption.count:
