@@ -3,6 +3,7 @@
 python -m benchmarks.nights find       # hunt and shrink the bugs of bugs.yaml, and judge headlines
 python -m benchmarks.nights edit       # run those regression tests after edits and fixes
 python -m benchmarks.nights table      # both, for both sets of bugs; `--write` stores the table
+python -m benchmarks.nights real       # replay their findings in netns; `--write` stores the table
 python -m benchmarks.nights month      # thirty nights of one project with the generated CI job
 python -m benchmarks.nights correct    # a suite of short tests of correct systems
 """
@@ -14,10 +15,11 @@ from typing import Final
 
 from benchmarks._measuring import page
 from benchmarks._measuring.command_line import positive, run_main
-from benchmarks.nights import _correct, _month, _regressions
+from benchmarks.nights import _correct, _month, _real_processes, _regressions
 from benchmarks.nights._projects import catalogue
 
 _TESTS: Final = Path("runs/nights")
+_SECTIONS: Final = {"table": "Regression tests", "real": "Findings on real processes"}
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -28,7 +30,7 @@ def main(arguments: Sequence[str]) -> int:
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("part", choices=("find", "edit", "table", "month", "correct"))
+    parser.add_argument("part", choices=("find", "edit", "table", "real", "month", "correct"))
     names = [bug.name for bug in known.bugs]
     parser.add_argument("--bug", action="append", choices=names, metavar="NAME", help="only this")
     parser.add_argument("--aside", action="store_true", help="the bugs that were set aside")
@@ -47,19 +49,22 @@ def main(arguments: Sequence[str]) -> int:
     )
     page.add_write_option(parser)
     options = parser.parse_args(arguments)
-    if options.part == "table":
+    if options.part in _SECTIONS:
         if options.bug or options.aside or options.tests:
             parser.error(
-                "`table` makes new tests for all bugs; "
+                f"`{options.part}` makes new tests for all bugs; "
                 "use `find` and `edit` with --bug, --aside or --tests"
             )
-        table, is_met = _regressions.table(known, options.seed)
+        if options.part == "table":
+            table, is_met = _regressions.table(known, options.seed)
+        else:
+            table, is_met = _real_processes.table(known, options.seed), True
         print(*table, sep="\n")
         if options.write:
-            page.write("Regression tests", table, "benchmarks.nights", arguments)
+            page.write(_SECTIONS[options.part], table, "benchmarks.nights", arguments)
         return 0 if is_met else 1
     if options.write:
-        parser.error("--write stores the result of `table`")
+        parser.error("--write stores the result of `table` or `real`")
     wanted = options.bug or [bug.name for bug in known.bugs if bug.is_aside == options.aside]
     bugs = [bug for bug in known.bugs if bug.name in wanted]
     tests = options.tests or _TESTS

@@ -92,7 +92,7 @@ def find(catalogue: Catalogue, bugs: Sequence[Bug], tests: Path, seed: int) -> i
         with TemporaryDirectory(prefix="nights-") as name:
             folder = Path(name)
             catalogue.write(bug, bug.bug, folder)
-            if (run := _hunted(bug, folder, seed)) is None:
+            if (run := hunted(bug, folder, seed)) is None:
                 continue
             agreeing += _names_the_cause(bug, run)
             if not (test := tests / f"{bug.name}.yaml").exists():
@@ -105,7 +105,7 @@ def find(catalogue: Catalogue, bugs: Sequence[Bug], tests: Path, seed: int) -> i
     return agreeing
 
 
-def _hunted(bug: Bug, folder: Path, seed: int) -> Path | None:
+def hunted(bug: Bug, folder: Path, seed: int) -> Path | None:
     """Return the run in which a hunt finds the bug."""
     found_s = math.inf
 
