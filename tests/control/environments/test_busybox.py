@@ -1,11 +1,13 @@
 """Scripts on nodes work with BusyBox's tools."""
 
+import json
 import os
 import shutil
 import subprocess
 from pathlib import Path
 
 import pytest
+import yaml
 from tests.whole_runs import WholeRun
 
 PLAN = Path(__file__).parents[2] / "guest" / "faults.yaml"
@@ -22,11 +24,15 @@ def test_every_fault_takes_effect(tmp_path, monkeypatch):
     for name in {*subprocess.check_output([busybox, "--list"], text=True).split()} - OF_UTIL_LINUX:
         (tools / name).symlink_to(busybox)
     monkeypatch.setenv("PATH", f"{tools}:{os.environ['PATH']}")
-    lines = [line for line in PLAN.read_text().splitlines() if "kind: oom" not in line]
-    (plan := tmp_path / "plan.yaml").write_text("\n".join(lines))
+    faults = [fault for fault in yaml.safe_load(PLAN.read_text()) if fault["kind"] != "oom"]
+    (plan := tmp_path / "plan.yaml").write_text(yaml.safe_dump(faults))
+    limit_s = max(fault["at_s"] + fault["hold_s"] for fault in faults) + 4
     run = WholeRun(
         tmp_path,
-        *("--env", "netns", "--nodes", "3", "--rate", "20", "--time-limit", "60", "--seed", "1"),
-        *("--fault-plan", str(plan)),
+        *("--env", "netns", "--nodes", "3", "--rate", "20", "--seed", "1"),
+        *("--time-limit", str(limit_s), "--fault-plan", str(plan)),
     )
-    assert run.end().endswith("VALID  exit 0\n")
+    said = run.end()
+    assert said.endswith("VALID  exit 0\n"), said
+    events = map(json.loads, (run.directory / "faults.jsonl").read_text().splitlines())
+    assert {each["kind"] for each in events if each.get("bit")} == {each["kind"] for each in faults}
