@@ -1,12 +1,11 @@
 """Hunts each bug in the simulator, and replays the finding on real processes."""
 
-import subprocess
-import sys
 from collections.abc import Mapping
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from benchmarks._measuring import page
+from benchmarks.nights._commands import labrys
 from benchmarks.nights._projects import Bug, Catalogue
 from benchmarks.nights._regressions import hunted
 
@@ -23,16 +22,15 @@ def table(catalogue: Catalogue, seed: int) -> list[str]:
 
 
 def _replayed(catalogue: Catalogue, bug: Bug, seed: int) -> RealTries:
-    """Return the tries of one replay. There are none if the hunt or the replay has failed."""
+    """Return the tries of one replay. There are none if the hunt has missed the bug."""
     with TemporaryDirectory(prefix="nights-") as name:
         folder = Path(name)
         catalogue.write(bug, bug.bug, folder)
         if (run := hunted(bug, folder, seed)) is None:
             return RealTries()
-        command = [sys.executable, "-P", "-m", "labrys", "replay", str(run), "--env", "netns"]
-        done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+        labrys(folder, ["replay", str(run), "--env", "netns"])
         record = read_real_tries(run)
-    print(f"  {record.sentence() or (done.stdout + done.stderr).strip()}", flush=True)
+    print(f"  {record.sentence() or 'Its first try ended with an error.'}", flush=True)
     return record
 
 

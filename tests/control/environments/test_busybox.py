@@ -1,6 +1,5 @@
 """Scripts on nodes work with BusyBox's tools."""
 
-import json
 import os
 import shutil
 import subprocess
@@ -34,5 +33,5 @@ def test_every_fault_takes_effect(tmp_path, monkeypatch):
     )
     said = run.end()
     assert said.endswith("VALID  exit 0\n"), said
-    events = map(json.loads, (run.directory / "faults.jsonl").read_text().splitlines())
-    assert {each["kind"] for each in events if each.get("bit")} == {each["kind"] for each in faults}
+    kinds = run.results()["checkers"]["coverage"]["data"]["kinds"]
+    assert {kind for kind in kinds if kinds[kind]["bit"]} == {fault["kind"] for fault in faults}
