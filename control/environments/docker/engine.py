@@ -37,6 +37,10 @@ DATABASE = "labrys.database"
 _CONTROLLER = "labrys.controller"
 _GONE_WITHIN_S = 20.0
 _CHOOSE = "choose an engine with `docker context use` or DOCKER_HOST"
+_MISCOUNTED = (
+    "the engine refuses to remove the empty network {}, because it still counts active endpoints "
+    "in it; restart Docker, then run labrys heal"
+)
 
 _api_versions: dict[str, str] = {}
 """By the address of the engine. Podman takes long to tell its version."""
@@ -144,16 +148,18 @@ def names(containers: Iterable[Container], networks: Iterable[Network]) -> list[
     return [str(c.name) for c in containers] + [str(network.name) for network in networks]
 
 
-def remove(containers: Iterable[Container], networks: Iterable[Network]) -> None:
-    """Remove containers, in parallel, and then networks; missing ones are no error."""
+def remove(containers: Iterable[Container], networks: Iterable[Network]) -> dict[str, str]:
+    """Remove containers, in parallel, and then networks; missing ones are no error.
+
+    Returns a message, by name, for each network that stays although it is empty; see `_empty`.
+    """
+    networks = list(networks)
+    for network in networks:
+        _empty(network)
     by_id = {container.id or "": container for container in containers}
     on_nodes(by_id, lambda key: _remove_container(by_id[key]))
-    for network in networks:
-        with contextlib.suppress(NotFound):
-            network.reload()
-            for container in network.attrs["Containers"]:  # the one that labrys itself runs in
-                network.disconnect(container, force=True)
-            network.remove()
+    stuck = [str(network.name) for network in networks if not _remove_network(network)]
+    return {name: _MISCOUNTED.format(name) for name in stuck}
 
 
 def remove_volumes(client: docker.DockerClient, run: str) -> None:
@@ -161,6 +167,33 @@ def remove_volumes(client: docker.DockerClient, run: str) -> None:
     for volume in client.volumes.list(filters={"label": f"{RUN}={run}"}):
         with contextlib.suppress(NotFound):
             volume.remove()
+
+
+def _empty(network: Network) -> None:
+    """Disconnect the containers of a network one by one, including the one that labrys runs in.
+
+    When several leave at the same moment, a busy Docker engine can lose count of them. Until it is
+    restarted, it then refuses to remove the network.
+    """
+    with contextlib.suppress(NotFound):
+        network.reload()
+        for container in network.attrs["Containers"]:
+            # It may have ended meanwhile. If it stays, the removal of the network fails.
+            with contextlib.suppress(APIError):
+                network.disconnect(container, force=True)
+
+
+def _remove_network(network: Network) -> bool:
+    """Remove a network; return False if the engine counts endpoints that it does not have."""
+    with contextlib.suppress(NotFound):
+        try:
+            network.remove()
+        except APIError as error:
+            network.reload()
+            if network.attrs["Containers"] or "active endpoints" not in str(error):
+                raise
+            return False
+    return True
 
 
 def _remove_container(container: Container) -> None:

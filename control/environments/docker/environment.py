@@ -173,7 +173,9 @@ class ContainerNodes:
         self._containers.clear()
         try:
             with closing(self._engine()) as client:
-                engine.remove(*engine.labelled(client, f"{engine.RUN}={self._run_dir}"))
+                made = engine.labelled(client, f"{engine.RUN}={self._run_dir}")
+                for message in engine.remove(*made).values():
+                    self._say(f"docker: {message}")
                 engine.remove_volumes(client, str(self._run_dir))
         except (MachineError, DockerException, requests.RequestException) as error:
             raise MachineError(f"docker: clean-up failed, run labrys heal: {error}") from error
