@@ -1,5 +1,0 @@
-"""What `labrys.control.run.onlooker` had."""
-
-from labrys.control.judging.live import Onlooker
-
-__all__ = ["Onlooker"]
