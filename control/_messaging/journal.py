@@ -36,8 +36,8 @@ class _Line(msgspec.Struct, omit_defaults=True):
 class Journal:
     """Writes the file. Implements the router's `Listener`; a full disk only ends the file."""
 
-    def __init__(self, run_dir: Path, world: World) -> None:
-        self._file = (run_dir / MESSAGES).open("wb")
+    def __init__(self, folder: Path, world: World) -> None:
+        self._file = (folder / MESSAGES).open("wb")
         self._world = world
         self._room_bytes = BYTES_MAX
         self._under_way: dict[Hashable, _Line] = {}

@@ -22,6 +22,7 @@ from labrys.control._messaging.pipes import Pipes
 from labrys.control._messaging.router import Router
 from labrys.control.environments._backends.table import LOCAL
 from labrys.control.environments.base import Output, output
+from labrys.control.environments.node_variables import for_node
 from labrys.control.environments.process import State
 from labrys.control.environments.scripts import run_script
 from labrys.control.environments.supervisor import Launch, _ShellSupervisor
@@ -48,17 +49,18 @@ class LocalEnvironment:
     def __init__(
         self,
         scenario: Scenario,
-        run_dir: Path,
+        private: Path,
         say: Callable[[str], None],
         clock_ns: Callable[[], int],
         stop: Callable[[], None],
     ) -> None:
+        """`private` is the folder for the run's unmasked files."""
         spec = scenario.spec
         assert spec.seed is not None, "only a resolved spec can be run"
         self.nodes = spec.node_names
         self.network = _NetInTurns(self)
         self.supervisor = _PipedSupervisor(self)
-        self._run_dir = run_dir.resolve()
+        self._private = private.resolve()
         self._say = say
         self._stop = stop
         self._clock_ns = clock_ns
@@ -95,7 +97,7 @@ class LocalEnvironment:
                 Path(self.log_dir(node)).mkdir(parents=True, exist_ok=True)
             self._errors = ErrorPipes({self._error_pipe(n): self._log(n) for n in self.nodes})
             left.callback(self._errors.close)
-            self._router.listener = self._journal = Journal(self._run_dir, self._world)
+            self._router.listener = self._journal = Journal(self._private, self._world)
             left.callback(self._journal.close)
             self._pipes = Pipes(self._world, self._clock_ns, self._router.take_output, self._ended)
             left.callback(self._pipes.close)
@@ -124,8 +126,8 @@ class LocalEnvironment:
         return str(self._folder / node)
 
     def log_dir(self, node: str) -> str:
-        """See `Environment`: it is in the run directory."""
-        return str(self._run_dir / "nodes" / node)
+        """See `Environment`: it is in the run's private folder."""
+        return str(self._private / "nodes" / node)
 
     def python(self, node: str) -> str:
         """See `Environment`."""
@@ -133,7 +135,7 @@ class LocalEnvironment:
 
     def run(self, node: str, script: str, *, timeout_s: float = 10.0) -> Output:
         """See `Environment`: as the user who runs labrys."""
-        ended = run_script(script, timeout_s, ("env", self._variable))
+        ended = run_script(script, timeout_s, ("env", self._variable), for_node(script))
         return output(node, script, timeout_s, ended)
 
     def upload(self, node: str, files: Mapping[str, bytes]) -> None:

@@ -30,6 +30,8 @@ _FILE_BYTES_MAX: Final = 64 << 20
 
 read_by_clients: dict[str, str] = {}
 """The variables that simulated clients have read."""
+named: set[str] = set()
+"""The variables that a test of this process has read or named. Its nodes may get them."""
 
 
 def watch_lookups() -> None:
@@ -39,6 +41,8 @@ def watch_lookups() -> None:
 
 def learn_read(name: str, is_listed: bool = False) -> None:
     """Learn a variable. If the test has merely listed it, it must look random to be masked."""
+    if not is_listed:
+        named.add(name)
     masking.learn({name: (value := os.environ.get(name, ""))})
     if masking.is_known(value):
         return
@@ -50,8 +54,8 @@ def learn_read(name: str, is_listed: bool = False) -> None:
 
 def learn_named(text: str = "", files: Iterable[Path] = ()) -> None:
     """Learn the variables whose names are in a text, or in one of these files."""
-    names = tuple(name for name, value in sorted(os.environ.items()) if _secrets_in(name, value))
-    for name in named_in(names, text, filter(_is_searchable, files)) if names else ():
+    names = tuple(sorted(name for name in os.environ if name != "_"))
+    for name in named_in(names, text, filter(_is_searchable, files)):
         learn_read(name)
 
 
@@ -91,7 +95,8 @@ def _is_path(value: str) -> bool:
 
 def _is_searchable(file: Path) -> bool:
     is_own = "-packages/" not in str(file) and not file.is_relative_to(Path(os.__file__).parent)
-    return is_own and os.path.isfile(file) and os.path.getsize(file) <= _FILE_BYTES_MAX
+    # The files of /proc have no size, and one of them names every variable.
+    return is_own and os.path.isfile(file) and 0 < os.path.getsize(file) <= _FILE_BYTES_MAX
 
 
 @lru_cache(maxsize=4096)

@@ -4,8 +4,8 @@ Everything happens inside the namespaces of `namespaces.enter`, which must be ca
 is a network namespace with one address on a bridge. The controller has the last address of the
 network on the same bridge, so clients reach every node, whatever the nodes' iptables rules drop
 between them. All nodes share the file system and the PID namespace of the controller: a node's home
-is a folder of the private tmpfs /run, and its log folder is in the run directory itself, so logs
-survive even if labrys is killed.
+is a folder of the private tmpfs /run, and its log folder is in the run's private folder, from which
+labrys copies the masked logs.
 """
 
 import contextlib
@@ -25,6 +25,7 @@ from labrys.control.environments import namespaces
 from labrys.control.environments.base import Output, check, on_nodes, output
 from labrys.control.environments.freeze_gate import Gate
 from labrys.control.environments.namespaces import enter
+from labrys.control.environments.node_variables import for_node
 from labrys.control.environments.ownership import start_ticks
 from labrys.control.environments.scripts import run_script, search_path
 from labrys.control.environments.shell import Link
@@ -69,14 +70,14 @@ def probe() -> str | None:
 class NetnsEnvironment:
     """Nodes in network namespaces on one bridge, with the addresses 10.213.0.1 and so on."""
 
-    def __init__(self, nodes: tuple[str, ...], run_dir: Path, say: Callable[[str], None]) -> None:
-        """`run_dir` is the run directory, for the logs; `say` gets progress lines."""
+    def __init__(self, nodes: tuple[str, ...], private: Path, say: Callable[[str], None]) -> None:
+        """`private` is the folder for the run's unmasked files; `say` gets progress lines."""
         if len(nodes) >= _CONTROLLER:
             raise UsageError(
                 f"netns: {len(nodes)} nodes are too many; at most {_CONTROLLER - 1} are possible"
             )
         self._nodes = nodes
-        self._run_dir = run_dir.resolve()
+        self._private = private.resolve()
         self._say = say
         self._gate = Gate()
         self._frozen: dict[str, dict[int, str | None]] = {}
@@ -129,8 +130,8 @@ class NetnsEnvironment:
         return f"/run/labrys/{node}"
 
     def log_dir(self, node: str) -> str:
-        """Return the log folder of `node`, inside the run directory."""
-        return str(self._run_dir / "nodes" / node)
+        """Return the log folder of `node`, inside the run's private folder."""
+        return str(self._private / "nodes" / node)
 
     def python(self, node: str) -> str:
         """Return the interpreter that runs labrys: nodes share its file system."""
@@ -140,7 +141,8 @@ class NetnsEnvironment:
         """Run `script` with /bin/sh in the namespace of `node`. Takes about 2 ms."""
         within = ("nsenter", f"--net=/run/netns/{node}")
         with self._gate.passed(node):
-            return output(node, script, timeout_s, run_script(script, timeout_s, within))
+            ended = run_script(script, timeout_s, within, for_node(script))
+        return output(node, script, timeout_s, ended)
 
     def upload(self, node: str, files: Mapping[str, bytes]) -> None:
         """Copy files to `node`, by path below `home(node)`."""
@@ -236,7 +238,7 @@ class _Piped:
                 stdin=theirs.fileno(),
                 stdout=theirs.fileno(),
                 stderr=self._errors,
-                env={**os.environ, "PATH": search_path()},
+                env={**for_node(), "PATH": search_path()},
                 start_new_session=True,  # Ctrl-C is for the run, which ends this process.
             )
         self._out = bytearray()

@@ -13,7 +13,7 @@ import subprocess
 import sys
 import tempfile
 import threading
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import IO, NamedTuple
 
@@ -27,8 +27,12 @@ class Ended(NamedTuple):
     err: str
 
 
-def run_script(script: str, timeout_s: float, within: Sequence[str] = ()) -> Ended:
+def run_script(
+    script: str, timeout_s: float, within: Sequence[str] = (), variables: Mapping[str, str] = {}
+) -> Ended:
     """Run `script` with /bin/sh, after the command `within`, and return how it ended.
+
+    Its environment has only PATH and `variables`.
 
     Output goes to memory files, not pipes: a background process that still has them open cannot
     keep the script from ending, nor write into a later script's output. At the time limit the
@@ -40,7 +44,7 @@ def run_script(script: str, timeout_s: float, within: Sequence[str] = ()) -> End
             stdin=subprocess.DEVNULL,
             stdout=out,
             stderr=err,
-            env={**os.environ, "PATH": search_path()},
+            env={**variables, "PATH": search_path()},
             start_new_session=True,
         )
         in_time = _ended_within(shell.pid, timeout_s)
@@ -59,7 +63,7 @@ def serve() -> None:
     """Answer requests on standard input, one JSON line each: [script, timeout_s] -> Ended."""
     for line in sys.stdin:
         script, timeout_s = json.loads(line)
-        print(json.dumps(run_script(script, timeout_s)), flush=True)
+        print(json.dumps(run_script(script, timeout_s, (), os.environ)), flush=True)
 
 
 def _ended_within(pid: int, timeout_s: float) -> bool:

@@ -17,6 +17,7 @@ from labrys.control._messaging.first_requests import send_first_requests
 from labrys.control._own_errors.watch import ErrorWatch
 from labrys.control.clients.guarded import assert_has
 from labrys.control.environments.base import on_nodes, side_by_side
+from labrys.control.environments.node_variables import installing
 from labrys.control.heal.leftovers import remove_leftovers
 from labrys.control.judging._rules.remarks import Awaited, Remark
 from labrys.control.nemesis.ledger import Ledger, read_ledger
@@ -168,8 +169,11 @@ class Deployment:
             with self.stage.not_counted():
                 self.turn.wait()
         self.has_nodes = True
-        system.install_all()
-        learn_secrets_of(system)
+        try:
+            with installing():
+                system.install_all()
+        finally:  # The error of a script may quote a secret file.
+            learn_secrets_of(system)
         self._log_files.begin()
         if scenario.spec.capture_packets:
             self._capture.begin()

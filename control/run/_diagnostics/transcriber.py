@@ -9,7 +9,9 @@ from labrys.control._secrets.variables import learn_named
 from labrys.control._transcript.probes import sets_up
 from labrys.control._transcript.socket_tap import tapped
 from labrys.control._transcript.traffic import Traffic
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.node_names import role_of
+from labrys.control.run._diagnostics.tested import learn_named_by_files
 from labrys.control.run.stage import Stage
 from labrys.control.spec.spec import Spec
 from labrys.control.store._files.transcript import Action, Node, Transcript
@@ -23,6 +25,8 @@ _RATE_MAX: Final = 1_000
 _STARTS_MAX: Final = 100
 _CONFIGURATION: Final = (".conf", ".cnf", ".cfg", ".json", ".yaml", ".yml")
 _FILE_BYTES_MAX: Final = 2_000
+_UPLOAD_BYTES_MAX: Final = 1 << 20
+"""A larger upload is not made up by the system, but read from a file, which is searched too."""
 
 
 class Transcriber:
@@ -104,13 +108,27 @@ class Transcriber:
 
     def _note(self, node: str, kind: Any, words: Iterable[str]) -> None:
         probed = self._traffic.probed
-        learn_named(text := " ".join(map(str, words)))
+        text = " ".join(map(str, words))
+        self._learn_variables(kind, words)
         if kind == "probe":
             probed.add(node)
         elif kind == "probed":
             probed.discard(node)
         elif kind != "script" or not probed or sets_up(text):
             self._keep(node, kind, words)
+
+    def _learn_variables(self, kind: str, words: Iterable[str]) -> None:
+        """Learn the variables that an action names, before a node needs them."""
+        action = tuple(map(str, words))
+        learn_named(" ".join(action))
+        if not backend_of(self._spec.env).shares_files:
+            return
+        if isinstance(words, Mapping):
+            texts = (it for it in words.values() if len(it) <= _UPLOAD_BYTES_MAX)
+            for text in texts if is_file(self._spec.system) else ():
+                learn_named(text.decode(errors="replace"))
+        elif kind == "script" or self._stage.is_real:  # A simulated program inherits nothing.
+            learn_named_by_files(action)
 
     def _keep(self, node: str, kind: Any, words: Iterable[str]) -> None:
         action = Action(self._stage.clock_ns(), node, kind, tuple(map(str, words)))
@@ -132,6 +150,7 @@ class Transcriber:
     def _note_later(self, node: str, kind: str, words: Iterable[str]) -> None:
         if kind == "start" and (command := tuple(words)) != self._commands.get(node):
             self._commands[node] = command
+            self._learn_variables(kind, command)
             self._later_starts.append(Action(self._stage.clock_ns(), node, "start", command))
             del self._later_starts[:-_STARTS_MAX]
 

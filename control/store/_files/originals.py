@@ -53,6 +53,11 @@ def kept(run_dir: Path, *, forks: bool = False) -> Iterator[None]:
         yield
 
 
+def folder_of(run_dir: Path) -> Path:
+    """Return the private folder of a run. Outside of `kept`, that is its own directory."""
+    return _folders[run_dir].created() if run_dir in _folders else run_dir
+
+
 def new_place(run_dir: Path, file: Path) -> Path | None:
     """Return where to keep the original of a file, or None outside of `kept`. Raises OSError."""
     if run_dir not in _folders:
