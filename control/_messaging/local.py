@@ -8,6 +8,7 @@ import sys
 import threading
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack, suppress
+from functools import partial
 from pathlib import Path
 from signal import SIGKILL, SIGTERM, Signals
 from typing import Any, Final
@@ -26,6 +27,9 @@ from labrys.control.environments.node_variables import for_node
 from labrys.control.environments.process import State
 from labrys.control.environments.scripts import run_script
 from labrys.control.environments.supervisor import Launch, _ShellSupervisor
+from labrys.control.environments.view.folders import Folders, gathered
+from labrys.control.environments.view.landlock import Landlock
+from labrys.control.environments.view.view import Keeper, View, starting_here, with_remark
 from labrys.control.errors import MachineError
 from labrys.control.nemesis.network.net import Counters, Rule
 from labrys.control.sim.simulator import MS_NS, World
@@ -77,6 +81,9 @@ class LocalEnvironment:
         )
         self._left = ExitStack()
         """What `destroy` has to end."""
+        self.folders: list[Callable[[], Folders]] = []
+        """Each system adds what it needs of the view."""
+        self.view: View | Landlock
         self._folder: Path
         self._journal: Journal
         self._pipes: Pipes
@@ -95,6 +102,7 @@ class LocalEnvironment:
             for node in self.nodes:
                 Path(self.home(node)).mkdir()
                 Path(self.log_dir(node)).mkdir(parents=True, exist_ok=True)
+            self.view = self._protection()
             self._errors = ErrorPipes({self._error_pipe(n): self._log(n) for n in self.nodes})
             left.callback(self._errors.close)
             self._router.listener = self._journal = Journal(self._private, self._world)
@@ -117,6 +125,18 @@ class LocalEnvironment:
             left.callback(following.join)
             left.callback(ended.set)
 
+    def _protection(self) -> View | Landlock:
+        """Return what keeps the nodes from changing this machine's files. Raises MachineError."""
+        folders, own = gathered(self.folders), (self._folder, self._private / "nodes")
+        held_by = Keeper(as_root=False)
+        self._left.callback(held_by.end)
+        try:
+            return View(held_by, folders, {str(each): each for each in own})
+        except MachineError:
+            with suppress(OSError):
+                return Landlock([*own, *folders.shared])
+            raise
+
     def address(self, node: str) -> str:
         """See `Environment`: nothing listens there."""
         return "127.0.0.1"
@@ -135,8 +155,13 @@ class LocalEnvironment:
 
     def run(self, node: str, script: str, *, timeout_s: float = 10.0) -> Output:
         """See `Environment`: as the user who runs labrys."""
-        ended = run_script(script, timeout_s, ("env", self._variable), for_node(script))
-        return output(node, script, timeout_s, ended)
+        whole, variables = starting_here(script, self.home(node)), for_node(script)
+        run = partial(run_script, whole, timeout_s, variables=variables)
+        if isinstance(self.view, View):
+            ended = run(("nsenter", *self.view.nsenter_options, "env", self._variable))
+        else:  # /tmp is read-only too.
+            ended = self.view.call(partial(run, ("env", self._variable, f"TMPDIR={self._folder}")))
+        return with_remark(output(node, script, timeout_s, ended), self.view.remark_on)
 
     def upload(self, node: str, files: Mapping[str, bytes]) -> None:
         """See `Environment`."""

@@ -3,9 +3,9 @@
 Everything happens inside the namespaces of `namespaces.enter`, which must be called first. A node
 is a network namespace with one address on a bridge. The controller has the last address of the
 network on the same bridge, so clients reach every node, whatever the nodes' iptables rules drop
-between them. All nodes share the file system and the PID namespace of the controller: a node's home
-is a folder of the private tmpfs /run, and its log folder is in the run's private folder, from which
-labrys copies the masked logs.
+between them. All nodes share the PID namespace of the controller, and one private view of this
+machine's files. Two kinds of folders are the same inside and outside that view: a node's home, on
+the private tmpfs /run, and its log folder, from which labrys copies the masked logs.
 """
 
 import contextlib
@@ -29,17 +29,22 @@ from labrys.control.environments.node_variables import for_node
 from labrys.control.environments.ownership import start_ticks
 from labrys.control.environments.scripts import run_script, search_path
 from labrys.control.environments.shell import Link
+from labrys.control.environments.view import keeper
+from labrys.control.environments.view.folders import Folders, gathered
+from labrys.control.environments.view.view import Keeper, View, starting_here, with_remark
 from labrys.control.errors import ClusterError, InternalError, MachineError, UsageError
 
 __all__ = ["NetnsEnvironment", "enter", "probe"]
 
 _NETWORK = "10.213.0"
 _CONTROLLER = 254
+_HOMES = Path("/run/labrys")
 _BRIDGE = "br0"
 _LINK = "veth"
 _GROUP = 213  # of the links created here, so that they can be deleted together
 _GONE_WITHIN_S = 5.0
 _TRIED_WITHIN_S = 5.0
+_SET_UP_WITHIN_S = 10.0
 
 # TCP doubles its retransmission timeout while a cut lasts, and after a cut of 15 s a connection is
 # silent for another 11 s. Newer kernels can limit the timeout to a second, and so the delay after a
@@ -79,6 +84,10 @@ class NetnsEnvironment:
         self._nodes = nodes
         self._private = private.resolve()
         self._say = say
+        self.folders: list[Callable[[], Folders]] = []
+        """Each system adds what it needs of the view."""
+        self.view: View
+        self._keeper: Keeper | None = None
         self._gate = Gate()
         self._frozen: dict[str, dict[int, str | None]] = {}
         """By frozen node: when the stopped processes were started, by pid."""
@@ -105,6 +114,8 @@ class NetnsEnvironment:
         if not namespaces.entered():
             raise InternalError("netns: provision() was called before enter()")
         started = time.monotonic()
+        _share_homes()
+        self._keeper = Keeper(as_root=True, passes_mounts_on=True)
         lines = [
             f"link add {_BRIDGE} group {_GROUP} type bridge",
             f"addr add {_NETWORK}.{_CONTROLLER}/24 dev {_BRIDGE}",
@@ -118,6 +129,8 @@ class NetnsEnvironment:
             ]
         _batch(lines)
         on_nodes(self._nodes, self._prepare)
+        own = _HOMES, self._private / "nodes", Path("/proc/sys/net")
+        self.view = View(self._keeper, gathered(self.folders), {str(each): each for each in own})
         took_ms = (time.monotonic() - started) * 1000
         self._say(f"netns: {counted(len(self._nodes), 'node')} up in {took_ms:.0f} ms")
 
@@ -127,7 +140,7 @@ class NetnsEnvironment:
 
     def home(self, node: str) -> str:
         """Return the folder of `node` on the private tmpfs."""
-        return f"/run/labrys/{node}"
+        return f"{_HOMES}/{node}"
 
     def log_dir(self, node: str) -> str:
         """Return the log folder of `node`, inside the run's private folder."""
@@ -139,22 +152,30 @@ class NetnsEnvironment:
 
     def run(self, node: str, script: str, *, timeout_s: float = 10.0) -> Output:
         """Run `script` with /bin/sh in the namespace of `node`. Takes about 2 ms."""
-        within = ("nsenter", f"--net=/run/netns/{node}")
+        within, whole = self._within(node), starting_here(script, self.home(node))
         with self._gate.passed(node):
-            ended = run_script(script, timeout_s, within, for_node(script))
-        return output(node, script, timeout_s, ended)
+            ended = run_script(whole, timeout_s, within, for_node(script))
+        return with_remark(output(node, script, timeout_s, ended), self.view.remark_on)
+
+    def _within(self, node: str) -> tuple[str, ...]:
+        """Return the command that runs another one on `node`."""
+        return ("nsenter", f"--net=/run/netns/{node}", *self.view.nsenter_options)
 
     def upload(self, node: str, files: Mapping[str, bytes]) -> None:
         """Copy files to `node`, by path below `home(node)`."""
-        for path, content in files.items():
-            target = Path(self.home(node), path)
-            target.parent.mkdir(parents=True, exist_ok=True)
-            target.write_bytes(content)
-            target.chmod(0o755)  # as in every environment, since it may be a program
+
+        def write() -> None:
+            for path, content in files.items():
+                target = Path(self.home(node), path)
+                target.parent.mkdir(parents=True, exist_ok=True)
+                target.write_bytes(content)
+                target.chmod(0o755)  # as in every environment, since it may be a program
+
+        self.view.call(write)  # A link in the home may lead anywhere.
 
     def _link_to(self, node: str, argv: Sequence[str]) -> Link:
         """See `_Linking`."""
-        return _Piped(["nsenter", f"--net=/run/netns/{node}", *argv])
+        return _Piped([*self._within(node), *argv])
 
     def freeze(self, node: str) -> int:
         """Stop every process in the namespace of `node`; return their number.
@@ -200,6 +221,9 @@ class NetnsEnvironment:
         _kill_all(made)
         for node in self._nodes:
             self.thaw(node)
+        if self._keeper is not None:
+            self._keeper.end()
+            self._keeper = None
         # Deleting a namespace also deletes its end of a veth pair, but at a later time. Deleted as
         # a group, the links are gone on return and can be created again; one by one they would take
         # 25 ms each.
@@ -223,7 +247,8 @@ addr add {self.address(node)}/24 dev eth0
 link set eth0 up
 END
 """
-        check(node, "setting up its network", self.run(node, script))
+        ended = run_script(script, _SET_UP_WITHIN_S, ("nsenter", f"--net=/run/netns/{node}"))
+        check(node, "setting up its network", output(node, script, _SET_UP_WITHIN_S, ended))
 
 
 class _Piped:
@@ -267,11 +292,17 @@ class _Piped:
         self._process.wait()
 
 
+def _share_homes() -> None:
+    """Create the folder of the homes, in which labrys sees the disks that nodes mount."""
+    if not _HOMES.exists():
+        _HOMES.mkdir()
+        keeper.mount(str(_HOMES), str(_HOMES), "", keeper.BIND)
+        keeper.mount("", str(_HOMES), "", keeper.SHARED)
+
+
 def _mounts_below(folder: str) -> list[str]:
     """Return the mount points below `folder`, the innermost first."""
-    mounts = Path("/proc/self/mounts").read_text().splitlines()
-    places = [line.split(" ")[1] for line in mounts]
-    return [place for place in reversed(places) if place.startswith(f"{folder}/")]
+    return [place for place in reversed(keeper.mounts()) if place.startswith(f"{folder}/")]
 
 
 def _batch(lines: list[str]) -> None:

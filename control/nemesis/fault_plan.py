@@ -20,7 +20,6 @@ from labrys.control.nemesis._timing.waiting import WaitingFault
 from labrys.control.nemesis.network.answers import _CUT, _FIELDS_OF_CUT, Answers, _asks_for_cut
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.targets import WITH_LEADER, WITHOUT_LEADER
-from labrys.control.systems._programs.fault_limits import READ_ONLY
 from labrys.workloads.booleans import as_boolean
 from labrys.workloads.generator import MARKS, Generator, Pending, Step, assign, template
 from labrys.workloads.generator.context import Context
@@ -34,7 +33,7 @@ _LANE: Final = "lane"
 _OF_DISKS: Final = ("expire_s", "names", "lie", "writeback_ms")
 """The options of `power` that set up the disks for the whole run."""
 _OPTIONAL: Final = frozenset(
-    {"role", "also", "towards", "others", "flush_set_up", *_OF_DISKS, "move", READ_ONLY}
+    {"role", "also", "towards", "others", "flush_set_up", *_OF_DISKS, "move"}
     | {BACKGROUND, COMMAND, events.DURING, events.DELAY, UNTIL_TIMER, "steps_max"}
 )
 """The fields that a plan has only for some words of its options, or as a part of a move or an
@@ -108,8 +107,6 @@ def _options_of(faults: Sequence[PlannedFault]) -> dict[str, dict[str, Any]]:
         # The set-up comes before any fault, so one fault that asks for this decides for all.
         if as_boolean((fault.plan or fault.options).get("flush_set_up")) is False:
             options[fault.kind]["flush_set_up"] = False
-        if as_boolean((fault.plan or fault.options).get(READ_ONLY)) is True:
-            options[fault.kind][READ_ONLY] = True
         if fault.kind == Answers.kind and _asks_for_cut(fault.plan or fault.options):
             options[fault.kind]["modes"] = [_CUT]
         given = (fault.plan or fault.options) if fault.kind == "power" else {}

@@ -31,10 +31,10 @@ from labrys.control.run._experiments.workers import Workers
 from labrys.control.run.replay import as_recorded
 from labrys.control.shrinking._examination import Examined, examine
 from labrys.control.shrinking._regression import RegressionTest
+from labrys.control.sim.own import scripts
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, fetch_for, read_spec, resolve
 from labrys.control.store.run_directory import _REGRESSION, RunDirectory
-from labrys.control.systems._programs.fault_limits import scripts_sealed
 from labrys.control.systems.file_names import is_file
 from labrys.control.temporary import temporary_folder
 
@@ -65,9 +65,9 @@ def examine_in_simulator(
     failure = _to_simulate(run, name)
     stop = _Deadline(interruption.asked, min(until_s, time.monotonic() + _SEARCH_MAX_S))
     spec = run.spec()
-    # The user has not asked for scripts that were written for other machines to run on this one.
+    # A script that was written for other machines would mistake this one's ports for its node's.
     is_foreign = is_file(spec.system) and not Scenario.of(spec).backend.shares_files
-    with temporary_folder("twin") as folder, scripts_sealed(is_foreign):
+    with temporary_folder("twin") as folder, scripts.offline(is_foreign):
         try:
             with status("trying the failure in the simulator"):
                 twin, like = simulated_twin(run, failure, folder, stop, _SEARCH_S, or_related=True)

@@ -21,7 +21,7 @@ def create_data_dir(system: "ProcessSystem", node: str, data_dir: str) -> str:
     """Create a `data_dir` below the home, for the owner of its parent.
 
     Return the outermost directory that was created, or an empty string. A directory outside the
-    home may belong to this machine, and is never created.
+    home is never created, because other nodes may have the same one.
     """
     data = PurePosixPath(system.home(node), data_dir)
     if not data.is_relative_to(system.home(node)) or ".." in data.parts:

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import ClassVar, Final
 
 from labrys.control.environments._backends.table import backend_of
+from labrys.control.environments.view.folders import Folders
 from labrys.control.errors import MachineError
 from labrys.control.systems import packages
 from labrys.control.systems.packaged import SHARES_FILES
@@ -67,6 +68,10 @@ class AsInstalled(ProcessSystem):
             return [*home, *command]
         user = [] if self.runs_as_root else ["unshare", "--user", f"--map-user={_NOBODY}"]
         return [*self._laid_over(), *user, *home, *command]
+
+    def _labrys_folders(self) -> Folders:
+        laid_over = Path("/usr"), Path("/etc"), self.fetched()
+        return super()._labrys_folders()._replace(read_only=laid_over)
 
     def _laid_over(self) -> tuple[str, ...]:
         lay_over = shlex.join([sys.executable, "-I", "-S", str(_LAY_OVER), str(self.fetched())])

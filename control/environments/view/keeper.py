@@ -291,7 +291,7 @@ def _bind_open(folder: int, place: str) -> None:
     os.close(folder)
 
 
-def _answer(answer: object) -> None:
+def _answer(answer: str | bool | tuple[bool, int]) -> None:
     os.write(1, marshal.dumps(answer))
 
 

@@ -32,7 +32,7 @@ class Landlock:
         self._rules |= dict.fromkeys(map(str, writable), self._rights)
 
     def call(self, function: Callable[[], _T]) -> _T:
-        """Call a function in a restricted thread. The programs that it starts are restricted too."""
+        """Call a function in a restricted thread, whose programs inherit the restriction."""
 
         def restricted() -> _T:
             self._restrict_this_thread()

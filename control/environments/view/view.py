@@ -5,6 +5,7 @@
 
 import marshal
 import os
+import shlex
 import subprocess
 import sys
 import tempfile
@@ -15,10 +16,12 @@ from contextlib import suppress
 from contextvars import copy_context
 from functools import cached_property
 from pathlib import Path
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, TypeVar
 
+from labrys.control.environments.base import Output
 from labrys.control.environments.namespaces import mend
 from labrys.control.environments.view import keeper
+from labrys.control.environments.view.folders import Folders
 from labrys.control.errors import MachineError
 
 _T = TypeVar("_T")
@@ -28,17 +31,6 @@ _CLOCK_OF_FILES: Final = 5
 _REFUSALS: Final = ("Read-only file system", "Value too large for defined data type")
 """The second is how an overlay refuses a file whose owner or group it cannot copy."""
 ADVICE: Final = "write below the node's home, or set shared_folder"
-
-
-class Folders(NamedTuple):
-    """The folders of this machine that a system needs in a particular way."""
-
-    project: tuple[Path, ...] = ()
-    """They must be writable in the view, wherever they are."""
-    shared: tuple[Path, ...] = ()
-    """Changes to them reach the machine."""
-    read_only: tuple[Path, ...] = ()
-    """They get no overlay, because the system mounts its own and Linux stacks only two."""
 
 
 class Keeper:
@@ -171,6 +163,18 @@ class View:
             return ""
         where = "some of this machine's files" if self._has_overlays else "this machine's files"
         return f" (Linux offers no private view of {where}, so nodes cannot change them; {ADVICE})"
+
+
+def with_remark(done: Output, remark_on: Callable[[str], str]) -> Output:
+    """Return the result of a script, with a remark on its error if there is one."""
+    said = (done.err or done.out).strip()
+    remark = remark_on(said) if done.code else ""
+    return Output(done.code, done.out, said + remark) if remark else done
+
+
+def starting_here(script: str, home: str) -> str:
+    """Let a script start in labrys's working directory, or in `home` if a node has removed that."""
+    return f"cd {shlex.quote(os.getcwd())} 2>/dev/null || cd {shlex.quote(home)}; {script}"
 
 
 def in_new_thread(function: Callable[[], _T]) -> _T:

@@ -12,7 +12,6 @@ from labrys.control.hunt._strategies.subject import AGE, RESTART, Has, Subject, 
 from labrys.control.hunt._strategies.table import seeds_until_each
 from labrys.control.nemesis._timing import conditions, events, moves
 from labrys.control.node_names import NO_ROLE
-from labrys.control.report.labels import one_line
 from labrys.control.sim._native import requirements
 from labrys.control.systems.file_names import is_file
 
@@ -70,7 +69,7 @@ def lines(
 
 def gaps_of(covered: Covered, files: FileOperations, subject: Subject | None) -> list[Gap]:
     """Return what never happened. `subject` is None if all seeds ran the same test."""
-    found = [*_confined_gaps(covered), *_timer_gaps(covered, subject)]
+    found = [*_timer_gaps(covered, subject)]
     if files.seeds and not files.maintenance and files.routine:
         cure = "if the program has such work, lower its thresholds in the system file"
         found.append(Gap("a compaction or other maintenance of files", cure))
@@ -162,15 +161,6 @@ def _snapshot_gaps(covered: Covered, files: FileOperations, subject: Subject) ->
         yield Gap(what, f"pass --system-option {name}={values[0]}")
     elif options and Has.WATCHED_DISK in subject.has:
         yield Gap(what, "lower the limits in swarm_options, to about 10 writes")
-
-
-def _confined_gaps(covered: Covered) -> Iterator[Gap]:
-    for kind, error in covered.confined.items():
-        if kind not in covered.faults:
-            yield Gap(
-                f"an effect of {kind}" + (f" ({one_line(error)})" if error else ""),
-                f"it could change nothing outside the run; pass --faults {kind} to lift that limit",
-            )
 
 
 def _timer_gaps(covered: Covered, subject: Subject | None) -> Iterator[Gap]:

@@ -12,7 +12,6 @@ from labrys.control.nemesis._timing import events
 from labrys.control.nemesis._timing.background import COMMAND
 from labrys.control.nemesis._timing.passed import name_of
 from labrys.control.node_names import role_of
-from labrys.control.systems._programs.fault_limits import READ_ONLY
 
 _COUNTED_EVENTS: Final = (events.FILE, events.CALL, events.REPLY)
 _PLACES_MAX: Final = 2000
@@ -42,8 +41,6 @@ class Covered(msgspec.Struct, frozen=True):
     """Notes on data that disappeared while hours passed, and that may rightly have expired."""
     largest_value_bytes: int = 0
     """The size of the largest value that the system has acknowledged."""
-    confined: dict[str, str] = {}
-    """By each kind of read-only fault that was tried: one of its errors, if it had any."""
     activities: _Counts = {}
     """The same as `places` for everything but requests, by activity and place."""
     pairs: list[str] = []
@@ -52,6 +49,8 @@ class Covered(msgspec.Struct, frozen=True):
     """The number of snapshots and compactions that the nodes have logged."""
     commands: _Counts = {}
     """By command and kind of fault: how many of the commands among the writes met such a fault."""
+    confined: dict[str, str] = {}
+    """Always empty. A field of `--json` is never removed."""
 
     @classmethod
     def of_run(
@@ -71,7 +70,6 @@ class Covered(msgspec.Struct, frozen=True):
             [role for role, timer in timers.items() if timer["was_reached"]],
             [f"{expiry['summary']}; {expiry['hint']}"] if expiry else [],
             exercised.get("largest_value_bytes", 0),
-            _confined_faults(ledger),
             _activities(ledger),
             _pairs(ledger),
             exercised.get("snapshots") or 0,
@@ -90,17 +88,11 @@ class Covered(msgspec.Struct, frozen=True):
             sorted({*self.fired_timers, *other.fired_timers}),
             sorted([*self.expired, *other.expired])[:1],
             max(self.largest_value_bytes, other.largest_value_bytes),
-            dict(sorted([*self.confined.items(), *other.confined.items()])),
             _limited(_sum([self.activities, other.activities])),
             sorted({*self.pairs, *other.pairs}),
             self.snapshots + other.snapshots,
             _sum([self.commands, other.commands]),
         )
-
-
-def _confined_faults(ledger: Sequence[FaultEvent]) -> dict[str, str]:
-    kinds = {event.kind for event in ledger if event.plan.get(READ_ONLY)}
-    return dict(sorted((event.kind, event.error or "") for event in ledger if event.kind in kinds))
 
 
 def _effective_faults(ledger: Sequence[FaultEvent]) -> _Counts:

@@ -5,7 +5,6 @@ from typing import Any
 
 from labrys.control.errors import UsageError
 from labrys.control.hunt._strategies.subject import (
-    can_confine,
     only_by_name,
     users_kinds,
     wanted_kinds,
@@ -79,17 +78,11 @@ def _own_fault_lines(spec: Spec, system: type[ProcessSystem]) -> Iterator[str]:
     kinds, listed = only_by_name(spec), system.survives_faults or ()
     if impossible := ", ".join(kind for kind in kinds if kind in listed):
         yield f"left out {impossible}, because run, upload and pid do not work in these containers"
-    if not (own := ",".join(kind for kind in kinds if kind not in listed)):
-        return
-    if not can_confine(spec):
+    own = ",".join(kind for kind in kinds if kind not in listed)
+    if own and system.survives_faults is None:
         yield (
-            "left out your own faults, because only the simulator can keep them from changing "
-            f"this machine; to inject them, list them in survives_faults, or pass --faults {own}"
-        )
-    elif system.survives_faults is None:
-        yield (
-            "left out your faults that use run, upload or pid, because they may break a correct "
-            f"system; to inject them, list them in survives_faults, or pass --faults {own}"
+            "left out those of your faults that the system does not say it survives; to inject "
+            f"them, list them in survives_faults, or pass --faults {own}"
         )
 
 

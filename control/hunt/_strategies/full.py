@@ -7,7 +7,7 @@ import math
 from typing import Final
 
 from labrys.control.hunt._strategies.draw import Draw, Fields
-from labrys.control.hunt._strategies.subject import Subject, can_confine
+from labrys.control.hunt._strategies.subject import Subject, is_simulated
 from labrys.control.judging._rules.lifetimes import _stated_s
 from labrys.workloads.registry import WORKLOADS
 
@@ -25,7 +25,7 @@ def can_be_filled(subject: Subject) -> bool:
     """Whether the system runs on real nodes of its own, and its workload ignores other keys."""
     scenario = subject.scenario
     is_built_in = WORKLOADS.get(scenario.workload.name) is scenario.workload
-    is_real = not can_confine(subject.spec)
+    is_real = not is_simulated(subject.spec)
     return is_real and is_built_in and scenario.can_preload and not scenario._finds_old_data
 
 

@@ -262,11 +262,6 @@ class Subject:
         return [kind for kind in kinds if kind in _KINDS and kind not in others] or kinds
 
     @cached_property
-    def unnamed_kinds(self) -> list[str]:
-        """The faults in the user's file that the test does not name."""
-        return [kind for kind in users_kinds(self.spec) if kind not in self.spec.fault_kinds]
-
-    @cached_property
     def _kinds(self) -> list[str]:
         spec = self.spec
         if spec.fault_kinds or "faults" in self.asked_for:
@@ -287,7 +282,7 @@ def wanted_kinds(spec: Spec) -> list[str]:
     own = [kind for kind in packages if kind not in _KINDS]
     answers = [Answers.kind] if Scenario.of(spec).backend.has_network else []
     # On real nodes, a correct program's own timeout can outlast the wait for its recovery.
-    silence = [Silence.kind] if answers and can_confine(spec) else []
+    silence = [Silence.kind] if answers and is_simulated(spec) else []
     kinds = dict.fromkeys([*ALL, *answers, *silence, *ROUTINE, *own])
     left_out = only_by_name(spec)
     return [kind for kind in kinds if kind in packages and kind not in left_out]
@@ -296,14 +291,14 @@ def wanted_kinds(spec: Spec) -> list[str]:
 def only_by_name(spec: Spec) -> list[str]:
     """Return the user's faults that a hunt injects only if the user names them.
 
-    A fault that runs commands or replaces files may be meant to break even a correct system. On
-    real nodes any fault may change this machine. Listing it in `survives_faults` settles both,
-    unless it needs commands that the nodes' containers cannot run.
+    A fault that runs commands or replaces files may be meant to break even a correct system. If the
+    nodes are other machines, any fault's own code runs on this one, outside a view. Listing a fault
+    in `survives_faults` selects it, unless it needs commands that the nodes' containers cannot run.
     """
     scenario, faults, own = Scenario.of(spec), faults_in_file_of(spec.system), users_kinds(spec)
     system, listed = scenario.system, scenario.system.survives_faults or ()
     acting = [kind for kind in own if kind in faults and acts_on_machines(faults[kind], system)]
-    if can_confine(spec):
+    if is_simulated(spec) or scenario.backend.shares_files:
         return [kind for kind in acting if kind not in listed]
     impossible = () if scenario.backend.owns_processes else acting
     return [kind for kind in own if kind not in listed or kind in impossible]
@@ -318,6 +313,6 @@ def users_kinds(spec: Spec) -> list[str]:
     ]
 
 
-def can_confine(spec: Spec) -> bool:
-    """Whether a hunt can keep a user's fault from changing anything outside the run."""
+def is_simulated(spec: Spec) -> bool:
+    """Whether a hunt of this test runs in the simulator, as it does by default."""
     return spec.env == AUTO or backend_of(spec.env).is_simulated

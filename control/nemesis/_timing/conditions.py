@@ -16,7 +16,6 @@ from labrys.control.nemesis._timing import events
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.storage.damage import FLIP
 from labrys.control.node_names import role_of
-from labrys.control.systems._programs.fault_limits import READ_ONLY
 
 PIVOT, LEADER, NEWCOMER, FOLLOWERS, ALL = "pivot", "leader", "newcomer", "followers", "all"
 TARGETS: Final = (PIVOT, LEADER, NEWCOMER, FOLLOWERS, ALL)
@@ -28,7 +27,7 @@ FAILURES: Final = (
 )
 """The kinds whose pairs are worth trying, the likeliest to show a bug first. The others are routine
 events, such as a graceful stop."""
-_NO_CHOICE: Final = frozenset({"optional", READ_ONLY})
+_NO_CHOICE: Final = frozenset({"optional"})
 """These options do not say what a fault does."""
 
 

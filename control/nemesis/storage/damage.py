@@ -74,8 +74,7 @@ def damage(
             order[name] = plan[name]
     shared = Path(blocks.__file__).read_text() if "block" in plan else ""
     words = shlex.join([env.python(node), "-c", shared + _PROGRAM, json.dumps(order)])
-    run = getattr(env, "_run_in_own_files", env.run)  # a simulated node shares this machine's files
-    said = check(node, "damaging a file", run(node, words))
+    said = check(node, "damaging a file", env.run(node, words))
     found: dict[str, Any] | None = json.loads(said)
     return found
 

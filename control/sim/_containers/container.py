@@ -222,6 +222,10 @@ class ContainerProcess(NativeProcess):
     def _spawn(self, wish: dict[str, Any]) -> tuple[int, int]:
         return super()._spawn({**wish, **self._facts})
 
+    def _nsenter_options(self) -> Sequence[str]:
+        """It mounts its own overlays as its root, so it needs no view."""
+        return self._machine.zygote.nsenter_options
+
     def _on_resolve(self, link: int, query: bytes) -> None:
         around = self._machine.around
         found = name_server.answer(

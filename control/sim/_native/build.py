@@ -104,6 +104,7 @@ def first_frame(
         int(wish.get("announces_programs", False)),
         wish.get("first_pid", FIRST_PID),
         bytecode.SUFFIX,
+        wish.get("began_ns", 0),
         *(int(x) if isinstance(x, bool) else x for x in wish.get("container", Container())),
     )
     return marshal.dumps(facts, MARSHAL_VERSION)

@@ -76,7 +76,9 @@ class NativeGuest:
 
     def start(self, machine: Any, launch: Launch) -> None:
         """Start any program, unless one runs. Raises ClusterError if it does not exist."""
-        problem = _launch.start_problem(launch.argv[0], machine.home, machine.inside)
+        problem = _launch.start_problem(
+            launch.argv[0], machine.home, machine.inside, machine.view()
+        )
         if problem is not None and not launch.around:  # which may lay files over those here
             raise ClusterError(f"{machine.name}: {problem}")
         environ = {"PATH": self.path_for(launch.argv), **_PYTHON, **launch.environ}

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from labrys.control.environments.scripts import search_path
+from labrys.control.environments.view.view import View
 
 _USUAL_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _NAME: Final = re.compile(r"(?<![\w/.+-])\w[\w.+-]*(?![\w/.+=-])")
@@ -47,16 +48,19 @@ def path_for(argv: Sequence[str]) -> str:
     return ":".join([*dict.fromkeys(folders), _USUAL_PATH])
 
 
-def start_problem(program: str, home: Path, inside: str) -> str | None:
+def start_problem(program: str, home: Path, inside: str, view: View) -> str | None:
     """Return why a program cannot be started, or None. Processes see `home` at `inside`."""
     if "/" not in program:
-        is_found = shutil.which(program, path=search_path()) is not None
+        folders = (view.path(folder) for folder in search_path().split(":"))
+        is_found = any(shutil.which(folder / program) for folder in folders)
         return None if is_found else f"there is no program {program}"
     path = Path(inside, program)
     if path.is_relative_to(inside):
         path = home / path.relative_to(inside)
     elif path.is_relative_to(Path(inside).parent):
         return None  # only the process has what is mounted there
+    else:
+        path = view.path(path)
     if not path.exists():  # a link may lead to such a place
         return None if path.is_symlink() else f"there is no program {program}"
     if path.is_dir() or not os.access(path, os.X_OK):

@@ -130,10 +130,12 @@ class NativeProcess(GuestProcess):
         self.add_event("signal", int(number))
 
     def _spawn(self, wish: dict[str, Any]) -> tuple[int, int]:
-        announces = {"announces_programs": self._world._on_first_line is not None}
-        self._wish: dict[str, Any] | None = wish | announces
+        self._wish: dict[str, Any] | None = wish | {
+            "announces_programs": self._world._on_first_line is not None,
+            "began_ns": self._machine.view().began_ns,
+        }
         """Until the program begins."""
-        within = self._machine.zygote.within(is_read_only=True)
+        within = ("nsenter", *self._nsenter_options())
         self._errors.unlink(missing_ok=True)  # an earlier life may have left a link
         ours, theirs = _door()
         with ours, theirs, self._errors.open("wb") as errors:
@@ -146,6 +148,10 @@ class NativeProcess(GuestProcess):
                 start_new_session=True,
             )
             return self._real.pid, ours.detach()
+
+    def _nsenter_options(self) -> Sequence[str]:
+        options: Sequence[str] = self._machine.view().nsenter_options
+        return options
 
     def _listen(self) -> None:
         # Only now it may begin: a kill during the start must not race with its first writes.

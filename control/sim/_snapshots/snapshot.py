@@ -46,10 +46,13 @@ class Snapshot:
         root = env._zygote.root
         skipped = [*env._zygote._own_files, *(each.folder for each in overlays)]
         self._folders = [SavedFolder(root, root / _LINKS, skipped), *self._saved_mounts()]
+        self._changes_of_view = env.view.changes()
         self._open_files = [_OpenFiles(process.keeper) for process in self._native]
 
     def restore_files(self) -> None:
         """Undo what the last branch has done to the files. Raises SnapshotError and OSError."""
+        if self._env.view.changes() != self._changes_of_view:
+            raise SnapshotError("a file outside the nodes has changed")
         for folder in self._folders:
             folder.restore()
         for files in self._open_files:

@@ -15,11 +15,6 @@ _HEAD: Final = struct.Struct("qq")
 _device = -1
 
 
-def is_on_python_guest() -> bool:
-    """Whether the program runs on the Python guest, and not on the native kernel."""
-    return _GUEST is not None
-
-
 def serve(take: Callable[[int, bytes], None]) -> NoReturn:
     """Pass each call to `take`, which must not wait."""
     global _device

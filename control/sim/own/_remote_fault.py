@@ -12,11 +12,9 @@ _FAULT_WITHIN_S: Final = 25.0
 class RemoteFault:
     """Has the methods of a `Fault`."""
 
-    def __init__(self, machine: ClientMachine, kind: str, *, is_read_only: bool) -> None:
-        function = "_call_read_only_fault" if is_read_only else "_call_fault"
-
+    def __init__(self, machine: ClientMachine, kind: str) -> None:
         def call(method: str, node: str) -> Any:
-            return machine._call_within(_FAULT_WITHIN_S, function, (kind, method, node), {})
+            return machine._call_within(_FAULT_WITHIN_S, "_call_fault", (kind, method, node), {})
 
         self.apply, self.undo = partial(call, "apply"), partial(call, "undo")
         self.evidence = partial(call, "evidence")

@@ -171,10 +171,9 @@ int labrys_fork(int door) {
     }
 }
 
-/* Enter the mount namespace of a process, unless its pid is 0; return the error number, or 0. */
+/* Enter the mount namespace of a process; return the error number, or 0. */
 int labrys_enter_mounts(const char *pid) {
     char path[64];
-    if (!atoi(pid)) return 0;
     snprintf(path, sizeof path, "/proc/%d/ns/mnt", atoi(pid));
     int file = syscall(SYS_openat, AT_FDCWD, path, O_RDONLY);
     int error = file < 0 || setns(file, CLONE_NEWNS) ? errno : 0;
@@ -264,18 +263,14 @@ static void date_at(int file, const char *path) {
 
 static void date(int file) { date_at(file, NULL); }
 
-/* Only on the native kernel does a node have a /tmp of its own. Ask for that if a call could not
- * write there, unless the path is in a folder of this machine; return the result of the call. */
-static int or_own_tmp(const char *path, int result) {
-    char first[PATH_MAX] = "";
+/* Tell labrys if a file or folder that is being written lies outside the run. Only on the native
+ * kernel does a node have its own /tmp, and do such files get the same numbers in each run. */
+static void note_write(int folder, const char *path) {
+    static struct stat run;
     struct stat facts;
-    if (result >= 0 || errno != EROFS) return result;
-    size_t start = !strncmp(path, "/tmp/", 5) ? 5 : !strncmp(path, "/var/tmp/", 9) ? 9 : 0;
-    if (!start) return result;
-    snprintf(first, sizeof first, "%.*s", (int)(start + strcspn(path + start, "/")), path);
-    if (stat(first, &facts) || !S_ISDIR(facts.st_mode)) ask('T', -1);
-    errno = EROFS;
-    return result;
+    if (labrys_sim.kernel < 0 || fstatat(folder, path, &facts, AT_EMPTY_PATH)) return;
+    if (!run.st_ino) stat("/dev/shm", &run);
+    if (facts.st_dev != run.st_dev && (S_ISREG(facts.st_mode) || S_ISDIR(facts.st_mode))) ask('T', -1);
 }
 
 /* Date the folder in which a call has changed a name, unless it has failed; return its result. */
@@ -309,7 +304,8 @@ int unlinkat(int folder, const char *path, int flags) {
 
 int mkdirat(int folder, const char *path, mode_t mode) {
     if (!may_name(folder, path)) return -1;
-    if (or_own_tmp(path, syscall(SYS_mkdirat, folder, path, mode))) return -1;
+    if (syscall(SYS_mkdirat, folder, path, mode)) return -1;
+    note_write(folder, path);
     date_at(folder, path);
     return named(folder, path, 0);
 }
@@ -465,7 +461,8 @@ static int open_at(int folder, const char *path, int flags, va_list more) {
     if (is_new && !may_name(folder, path)) return -1;
     int may_fail = !is_new && flags & O_ACCMODE && labrys_sim.asks && is_data_at(folder, path);
     if (may_fail && ask('O', -1) < 0) return -1;
-    int file = or_own_tmp(path, syscall(SYS_openat, folder, path, flags, mode));
+    int file = syscall(SYS_openat, folder, path, flags, mode);
+    if (file >= 0 && (is_new || flags & O_ACCMODE)) note_write(file, "");
     if (file >= 0 && (is_new || flags & O_TRUNC)) date(file);
     if (file >= 0 && !is_new && flags & O_TRUNC && !size_to_change(file)) ask('z', file);
     return is_new ? named(folder, path, file) : file;

@@ -20,7 +20,7 @@ from labrys.control.temporary import MEMORY
 
 NEWEST: Final = (3, 15)
 """The newest Python whose `_thread` the simulation knows."""
-_TOOLS: Final = ("unshare", "setarch", "nsenter", "mount")
+_TOOLS: Final = ("unshare", "setarch", "nsenter", "mount", "setpriv")
 _TIMEOUT_S: Final = 10.0
 _SOURCE: Final = Path(__file__).with_name("guest.c")
 _FLAGS: Final = ("-O0", "-shared", "-fPIC")

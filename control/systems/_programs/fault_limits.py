@@ -1,34 +1,18 @@
 """The limits of a user's fault: in a hunt, and if the nodes run from images."""
 
-from collections.abc import Callable, Collection, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Collection, Mapping
 from contextvars import ContextVar
 from functools import partial
-from threading import Event
 from typing import Any, Final
 
 from labrys.control.errors import ClusterError
 from labrys.control.systems._programs.system_uses import members_used_by
 from labrys.control.systems.own_fault import Fault
 
-READ_ONLY: Final = "read_only"
-"""The option, and the field of a plan, that lets a fault change only the run."""
 _OF_MACHINES: Final = ("run", "pid", "upload")
 """The methods of a system that would not reach the container of the database."""
 _OF_PROCESSES: Final = ("kill", "stop", "start", "pause", "resume", "stop_all", "start_all")
 _is_in_fault = ContextVar("is_in_fault", default=False)
-are_scripts_sealed: Final = Event()
-
-
-@contextmanager
-def scripts_sealed(is_wanted: bool) -> Iterator[None]:
-    """Give all scripts of simulated nodes the limits of a `READ_ONLY` fault, also in forks."""
-    if is_wanted:
-        are_scripts_sealed.set()
-    try:
-        yield
-    finally:
-        are_scripts_sealed.clear()
 
 
 def acts_on_machines(fault: type, system: type) -> bool:

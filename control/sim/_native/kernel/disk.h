@@ -63,8 +63,6 @@ long open_path(int at, const char *path, int flags, int mode);
 bool holds_host_locks(void);
 void find_place(void);
 bool is_in_place(const Inode *inode);
-/* The same, or anywhere in a container. */
-bool is_changeable(const Inode *inode);
 /* Whether it is a file from before the run, which keeps the time that the host has for it. */
 bool is_installed(const Inode *inode, const struct stat *status);
 Inode *inode_of(u64 device, u64 real_number);

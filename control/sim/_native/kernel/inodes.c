@@ -2,6 +2,7 @@
  *
  * Those of the run's files outlast a kill: they lie in a file below the node's own root, which each
  * life maps. */
+#include "clocks.h"
 #include "container.h"
 #include "memory.h"
 #include "path_resolution.h"
@@ -57,13 +58,10 @@ bool is_in_place(const Inode *inode) {
     return inode->device == place_device;
 }
 
-bool is_changeable(const Inode *inode) {
-    return is_in_place(inode) || container.is_one;
-}
-
 bool is_installed(const Inode *inode, const struct stat *status) {
-    bool is_written = container.is_one && (status->st_mtim.tv_sec > container.built_s ||
-                                           inode->modified_ns != YEAR_2000_NS);
+    bool is_newer = container.is_one ? status->st_mtim.tv_sec > container.built_s
+                                     : from_timespec(&status->st_mtim) >= setup.began_ns;
+    bool is_written = is_newer || inode->modified_ns != YEAR_2000_NS;
     return !is_in_place(inode) && !is_written && status->st_nlink && S_ISREG(status->st_mode);
 }
 

@@ -53,7 +53,7 @@ static long adopt(long real, int flags) {
     Inode *inode = inode_of(status.st_dev, status.st_ino);
     if (S_ISFIFO(status.st_mode) && !(flags & O_PATH)) {
         HOST(close, real);
-        if (!is_changeable(inode)) {
+        if (!is_in_place(inode) && !container.is_one) {
             give_up("opens a named pipe of this machine");
         }
         return open_fifo(inode, flags);
@@ -251,7 +251,7 @@ static long sys_fchmod(File *file, int mode) {
     }
     struct stat status;
     HOST(fstat, file->real, &status);
-    long error = is_changeable(file->inode) ? refusal_of_owner(file->real, "", &status) : -EROFS;
+    long error = refusal_of_owner(file->real, "", &status);
     if (!error) {
         error = HOST(fchmod, file->real, mode);
     }

@@ -1,6 +1,6 @@
 /* Which file of the host a path means.
  *
- * The program sees the files of the host, but can change only those of the run. /proc, /sys and
+ * The program sees the run's private view of the host's files, which it can change. /proc, /sys and
  * most of /dev are hidden, because they differ between runs. The folders that anybody may write are
  * the node's own, and lie below a root in the run's folder. Programs may be installed in the host's
  * /tmp, and the run's folder is /dev/shm, so what the host has there shows through by its name.
@@ -43,12 +43,20 @@ bool is_data_path(const char *path) {
 }
 
 static bool is_foreign(const char *path) {
-    if (container.is_one) {
-        bool is_of_dev = starts_with(path, "/dev/") && !is_below(path, "/dev/shm");
-        return (is_of_dev && !same_text(path, "/dev/null")) || is_below(path, "/proc") ||
-               is_below(path, "/sys");
+    bool is_of_dev = starts_with(path, "/dev/") && !is_below(path, "/dev/shm");
+    return (is_of_dev && !same_text(path, "/dev/null")) || is_below(path, "/proc") ||
+           is_below(path, "/sys");
+}
+
+/* Python's caches of the host's modules stay as they are, since writing them would end the use of
+ * a snapshot. */
+static bool is_bytecode_of_host(const char *path) {
+    const char *name = last_of(path, '/');
+    bool is_cache = same_text(name, "/__pycache__");
+    for (; *name && !is_cache; name++) {
+        is_cache = starts_with(name, ".pyc");
     }
-    return *path == '/' && !is_below(path, setup.place) && !same_text(path, "/dev/null");
+    return is_cache && !container.is_one && is_of_host(path);
 }
 
 static bool is_hidden(const char *path) {
@@ -226,8 +234,7 @@ void locate(Place *place, int at, const char *path, Intent intent) {
     }
     bool begins_in_own_root = spell_out(place, path);
     follow_links(place);
-    place->is_foreign =
-        is_foreign(place->whole) || (is_below(place->whole, LINKS_TO_HOST) && !container.is_one);
+    place->is_foreign = is_foreign(place->whole) || is_bytecode_of_host(place->whole);
     if (is_hidden(place->whole)) {
         place->path = NO_SUCH_PATH;
         locate_in_proc(place, intent);

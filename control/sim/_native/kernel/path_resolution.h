@@ -8,8 +8,8 @@ typedef enum { TO_LOOK, TO_OPEN, TO_CHANGE } Intent;
 typedef struct {
     int folder; /* these two are for a real call such as openat */
     const char *path;
-    bool is_foreign; /* by its text it leads out of the run; read-only mounts refuse the rest */
-    File *file;      /* that it names, as /dev/stdin does; or NULL */
+    bool is_foreign;        /* it cannot be changed, whatever the mounts allow */
+    File *file;             /* that it names, as /dev/stdin does; or NULL */
     char whole[PATH_BYTES]; /* from the root, as the program has it */
     char moved[PATH_BYTES];
 } Place;

@@ -339,7 +339,7 @@ static void locate_descriptor(Place *place, const Process *process, const char *
                rest);
         place->path = place->moved;
         path_of(file->real, place->whole);
-        place->is_foreign = !is_changeable(file->inode) && !may_write(file);
+        place->is_foreign = false;
     } else if (file && !*rest) {
         int type = file->kind->type;
         lead_to(place, "/link", "%s:[%d]",

@@ -176,8 +176,8 @@ static long sys_statfs(const char *path, struct statfs *disk) {
 static long sys_utimensat(int at, const char *path, const struct timespec times[2], int flags) {
     Inode *inode = NULL;
     long error = find_inode(at, path ? path : "", path ? flags : AT_EMPTY_PATH, &inode);
-    if (error || !is_changeable(inode)) {
-        return error ? error : -EROFS;
+    if (error) {
+        return error;
     }
     if (!times || times[1].tv_nsec == UTIME_NOW) {
         touch(inode);

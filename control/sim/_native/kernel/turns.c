@@ -68,6 +68,7 @@ void receive_setup(void) {
     setup.announces_programs = take_number();
     setup.first_pid = take_number();
     setup.pyc_suffix = take_text();
+    setup.began_ns = take_number();
     receive_container();
 }
 

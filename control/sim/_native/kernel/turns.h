@@ -25,6 +25,7 @@ typedef struct {
     bool announces_programs; /* for a debugger */
     int first_pid;
     const char *pyc_suffix; /* of the compiled modules that labrys can provide */
+    long began_ns;          /* the host's time when the run began */
 } Setup;
 
 extern Setup setup;

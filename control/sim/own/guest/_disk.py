@@ -32,6 +32,7 @@ _fstat, _readlink = os.fstat, os.readlink  # `system_calls` replaces them
 
 class _State:
     home = ""
+    is_node = False
     has_failed = False
     """Whether a flush has failed, so that labrys has to see the bytes of each write."""
     is_faulty = is_watched = was_watched = False
@@ -65,7 +66,8 @@ class _LetsOthersRun:
 def _operate(letter: bytes, file: int, more: int, low: int, high: int) -> int:
     """Return the answer of labrys; see `OwnProcess._on_disk`."""
     if letter == b"T":
-        escapes.prefer_native("writes to /tmp instead of its TMPDIR")
+        if _State.is_node:
+            escapes.prefer_native("writes outside its home and its TMPDIR")
         return 0
     if letter in _ROOM:
         kernel.requests.append(("file_room", _fstat(file).st_ino, _ROOM[letter], more, low, high))
@@ -158,6 +160,7 @@ def begin(wish: dict[str, Any]) -> None:
     facts.data = wish["data"].encode()
     facts.tells = bool(wish["data"])
     _State.home, _State.has_failed = wish["home"], wish["tells"]
+    _State.is_node = wish["is_node"]
 
 
 def install() -> None:

@@ -45,14 +45,6 @@ _CURIOUS: Final = frozenset({"ctypes.util", "platform", "uuid"})
 
 _prctl = ctypes.CDLL(None).prctl
 _said: set[str] = set()
-_is_dispensable = False
-"""Whether the code that runs now had better fail than move the run to the native kernel."""
-
-
-def _set_dispensable(is_dispensable: bool) -> None:
-    """Say whether the code that runs from now on is dispensable, as a read-only fault is."""
-    global _is_dispensable
-    _is_dispensable = is_dispensable
 
 
 def refuse(what: str) -> Callable[..., Any]:
@@ -65,7 +57,7 @@ def refuse(what: str) -> Callable[..., Any]:
     def refused(*_args: object, **_more: object) -> None:
         frames = list(_frames(sys._getframe(1)))
         is_curious = any(frame.f_globals.get("__name__") in _CURIOUS for frame in frames)
-        if facts.kernel < 0 or is_curious or _is_dispensable:
+        if facts.kernel < 0 or is_curious:
             raise OSError(errno.ENOSYS, f"{what}: not supported in a simulation")
         kernel.end("escape", what, _lines(frames))
 
@@ -74,7 +66,7 @@ def refuse(what: str) -> Callable[..., Any]:
 
 def prefer_native(what: str) -> None:
     """Like `refuse`, but without the native kernel labrys lets the program continue."""
-    if what not in _said and not _is_dispensable:
+    if what not in _said:
         _said.add(what)
         kernel.requests.append(("escape", what, _lines(_frames(sys._getframe(1)))))
 
