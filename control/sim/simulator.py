@@ -85,6 +85,8 @@ class World:
         self._heap: list[tuple[int, int, Callable[..., object], tuple[Any, ...]]] = []
         self._ready: deque[tuple[Callable[..., object], tuple[Any, ...]]] = deque()
         self._planned = 0
+        self.writers_of_files: dict[str, set[str]] = {}
+        """By path outside the run: the nodes that have opened that file for writing."""
         self._kills_by_programs = 0
         """How often one process of a node has killed another, as a watchdog does."""
         self._main = greenlet.getcurrent()

@@ -166,7 +166,7 @@ class _Builder:
             for place, (kind, options) in self._mounts.items()
             if kind in _LOCAL and "rw" in options and not _is_within(place, "/dev", "/proc", "/sys")
         ]
-        places = {*map(os.path.realpath, (*_USUAL, *wanted)), *filter(self._is_own, local)}
+        places = {*map(os.path.realpath, (*_USUAL, *wanted)), *filter(_may_write, local)}
         for place in sorted(filter(os.path.isdir, places)):
             if not _is_within(place, *skipped) and (top := self._top(place)) not in self._done:
                 self._cover(top)
@@ -192,7 +192,7 @@ class _Builder:
             or (
                 (facts.st_uid, facts.st_gid) == (os.geteuid(), os.getegid())
                 and not facts.st_mode & stat.S_ISVTX
-                and os.access(place, os.W_OK)
+                and _may_write(place)
             )
         )
 
@@ -205,7 +205,7 @@ class _Builder:
             if below and os.access(place, os.R_OK | os.X_OK):
                 names = self._rebuild(place, os.listdir(place))
                 for path in (os.path.join(place, name) for name in names):
-                    if path not in self._mounts and self._is_own(path):
+                    if path not in self._mounts and _may_write(path):
                         self._cover(path)
 
     def _overlay(self, place: str, below: list[str]) -> None:
@@ -266,6 +266,10 @@ class _Builder:
 
 def _is_within(path: str, *folders: str) -> bool:
     return any(f"{path}/".startswith(f"{folder.rstrip('/')}/") for folder in folders)
+
+
+def _may_write(place: str) -> bool:
+    return os.access(place, os.W_OK)
 
 
 def _make_read_only(place: str, options: list[str]) -> None:

@@ -114,7 +114,8 @@ class View:
         """A process that is in the view."""
         self.began_ns = time.clock_gettime_ns(_CLOCK_OF_FILES)
         """The Unix time before which no node has changed a file."""
-        shared = {path: path for path in map(os.path.realpath, folders.shared)}
+        self._shared = [*map(os.path.realpath, folders.shared)]
+        shared = {path: path for path in self._shared}
         shared |= {os.path.realpath(place): str(source) for place, source in own.items()}
         wanted = *folders.project, os.getcwd(), os.path.expanduser("~"), tempfile.gettempdir()
         plan = {
@@ -130,6 +131,10 @@ class View:
     def path(self, inside: str | os.PathLike[str]) -> Path:
         """Return where labrys can read an absolute path of the view."""
         return Path(f"/proc/{self.pid}/root{os.path.realpath(inside)}")
+
+    def is_shared(self, path: str) -> bool:
+        """Whether a path lies in a folder that the system shares with this machine."""
+        return any(map(Path(path).is_relative_to, self._shared))
 
     def changes(self) -> dict[str, tuple[int, int, int]]:
         """Return a value that differs after each change to a file of the view."""

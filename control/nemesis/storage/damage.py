@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
+from labrys.control.environments._backends.table import backend_of
 from labrys.control.environments.base import Environment, check
 from labrys.control.nemesis._damage import blocks
 
@@ -68,6 +69,8 @@ def damage(
         "within": within,
         "changes_max": CHANGES_LISTED_MAX,
         "old": old,
+        # A simulated node's links may lead to files that other nodes use too.
+        "device_of": env.home(node) if backend_of(env.name).is_simulated else None,
     }
     for name in ("damage", "which", "at", "bits", "cut_percent", "block_bytes", "block", "from"):
         if name in plan:
@@ -106,6 +109,8 @@ restores = not {"at", "cut_percent", "block"} & set(order)
 paths = sorted({path for each in order["patterns"] for path in glob.glob(each, recursive=True)})
 paths = [path for path in paths if os.path.isfile(path) and os.path.getsize(path)]
 paths = [path for path in paths if not os.statvfs(path).f_flag & os.ST_RDONLY]
+if order["device_of"]:
+    paths = [path for path in paths if os.stat(path).st_dev == os.stat(order["device_of"]).st_dev]
 if order.get("old"):
     changed = [path for path in paths if is_new(path)]
     paths = changed or paths

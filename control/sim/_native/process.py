@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Final, NoReturn
 
-from labrys.checkers.run._logs.marks import BY_SIGNAL, INEXACT, UNKNOWN_CALL
+from labrys.checkers.run._logs.marks import BY_SIGNAL, INEXACT, SHARED_FILE, UNKNOWN_CALL
 from labrys.control.environments.scripts import search_path
 from labrys.control.errors import ClusterError
 from labrys.control.sim._inspection.debugging import Session
@@ -258,6 +258,17 @@ class NativeProcess(GuestProcess):
 
     def _on_missing(self, number: int) -> None:
         self.log(f"{UNKNOWN_CALL} {host.call_in_words(number)}")
+
+    def _on_outside(self, path: bytes, reads: int, writes: int) -> None:
+        """Note that it has opened a file outside the run's folder, which all nodes share."""
+        name, machine = os.fsdecode(path), self._machine
+        if not machine.is_node or machine.view().is_shared(name):
+            return
+        writers = self._world.writers_of_files.setdefault(name, set())
+        if reads and (others := writers - {self.name}):
+            self.log(f"{SHARED_FILE} {name}, which {min(others)} writes")
+        if writes:
+            writers.add(self.name)
 
     def _on_inexact(self, what: str) -> None:
         self.log(f"{INEXACT}: {what}")

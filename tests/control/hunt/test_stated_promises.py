@@ -11,7 +11,6 @@ from labrys.control.hunt._search.stated_promises import lines
 from labrys.control.hunt._strategies.subject import Subject, wanted_kinds
 from labrys.control.hunt._workers.shared_set_ups import with_shared_set_up
 from labrys.control.hunt.swarm import vary
-from labrys.control.run._experiments.listed import in_environment
 from labrys.control.spec.spec import resolve
 
 pytestmark = pytest.mark.usefixtures("assumed_kernel")
@@ -246,14 +245,16 @@ def test_real_nodes_get_the_own_faults_that_the_system_lists(members, is_injecte
     given = {"env": "docker", "system": system_with(tmp_path, members)}
     faults = vary(resolve(given), 1, given).faults
     assert ("own" in faults) is is_injected
-    assert "read_only" not in faults.get("own", {})
 
 
 @pytest.mark.parametrize(
-    "faults", [{"faults": ["own"]}, {"fault_plan": [{"at_s": 1, "hold_s": 1, "kind": "own"}]}]
+    ("env", "is_injected"), [("sim", True), ("netns", True), ("docker", False)]
 )
-def test_a_listed_fault_is_read_only_while_its_test_is_in_the_simulator(faults, tmp_path):
-    system = system_with(tmp_path, "survives_faults = ['own']" + FAULT.format(body="pass"))
-    simulated = in_environment(resolve({"env": "docker", "system": system, **faults}), "sim")
-    assert simulated.fault_options == {"own": {"read_only": True}}
-    assert in_environment(simulated, "docker").fault_options == {"own": {}}
+def test_an_unlisted_fault_is_injected_where_its_code_gets_the_private_view(
+    env, is_injected, tmp_path
+):
+    system = system_with(tmp_path, "only_nodes = 1" + FAULT.format(body="pass"))
+    spec = resolve({"env": env, "system": system})
+    assert ("own" in wanted_kinds(spec)) is is_injected
+    said = lines(spec, chooses_faults=True)
+    assert any("--faults own" in line for line in said) is not is_injected

@@ -128,11 +128,6 @@ def built(fault: type[Fault], system: Any, **options: Any) -> Any:
 ON_N1 = {"targets": "named", "nodes": ["n1"]}
 
 
-def test_real_nodes_refuse_a_fault_that_has_to_be_read_only() -> None:
-    with pytest.raises(UsageError, match="read_only can only be enforced with --env sim"):
-        built(Fault, FakeSystem(), read_only=True)
-
-
 def test_only_the_fault_may_not_run_commands_beside_an_image() -> None:
     class Touch(Fault):
         def apply(self, node: str) -> None:

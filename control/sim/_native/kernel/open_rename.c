@@ -66,6 +66,12 @@ static long adopt(long real, int flags) {
         path_of(real, path);
         file->is_data = is_data_path(path);
         file->is_tracked = S_ISREG(status.st_mode) && (file->is_data || !container.is_one);
+    } else if (S_ISREG(status.st_mode) && status.st_nlink && !container.is_one &&
+               (may_write(file) || !is_installed(inode, &status))) {
+        char path[PATH_BYTES];
+        path_of(real, path);
+        request("outside", "bnn", path, text_length(path), (long)may_read(file),
+                (long)may_write(file));
     }
     notice_file(file, IN_OPEN);
     if (flags & O_TRUNC && S_ISREG(status.st_mode) && status.st_size) {

@@ -13,10 +13,12 @@ from textwrap import dedent
 import pytest
 from tests.control.sim.own.simulated_program import PROGRAM, SimulatedProgram
 
+from labrys.checkers.run._logs.marks import SHARED_FILE
 from labrys.control.disks import volume
 from labrys.control.errors import ClusterError
 from labrys.control.nemesis.storage.damage import damage
 from labrys.control.run._diagnostics.data import _simulated
+from labrys.control.sim._native.launch import start_problem
 from labrys.control.sim._native.process import NativeProcess
 
 _ATTEMPTS = """
@@ -31,7 +33,7 @@ os.symlink(f"{folder}/file", "last")
 os.symlink(f"{folder}/new", "dangling")
 os.symlink(os.path.relpath(folder), "relative")
 open("own", "w").close()
-at, file = os.open("link", os.O_RDONLY), os.open("last", os.O_RDONLY)
+at = os.open("link", os.O_RDONLY)
 libc = ctypes.CDLL(None, use_errno=True)
 
 def in_c(name, *words):
@@ -68,6 +70,12 @@ else:  # The native kernel has neither owners nor attributes, and hides this pat
     calls += ["open(f'/proc/self/root{folder}/file', 'w')"]
 outcomes = {}
 for call in calls:
+    for name in ("link/file", "link/new", "link/sub", "hard", "taken"):
+        if os.path.lexists(name):
+            (os.rmdir if os.path.isdir(name) else os.unlink)(name)
+    os.mkdir("link/sub")
+    open("link/file", "w").write("changed")
+    file = os.open("last", os.O_RDONLY)
     try:
         eval(call)
         outcomes[call] = "ok"
@@ -80,6 +88,7 @@ os.symlink("a/b", "near")
 os.symlink(f"{home}/a", "whole")
 open("near/one", "w").write("1")
 os.rename("whole/b/one", "near/../two")
+open("last", "w").write("mine")
 os.unlink("link")
 print(open("a/two").read(), open("last").read())
 """
@@ -102,26 +111,26 @@ def _state(folder: Path) -> dict[Path, object]:
 
 
 @pytest.mark.parametrize("guest", ["python", "native"])
-def test_each_change_through_a_link_is_refused_and_links_inside_work(
-    guest: str, host: Path
-) -> None:
+def test_each_change_through_a_link_stays_in_the_run(guest: str, host: Path) -> None:
     with SimulatedProgram(host.parent, _ATTEMPTS) as simulated:
         words = [PROGRAM, str(host), guest]
         if guest == "native":
             simulated.machine().start([sys.executable, "-I", "-S", *words], {}, NativeProcess)
         else:
+            simulated.machine().is_node = False  # A node would move to the native kernel.
             simulated.env.begin([])
             simulated.machine().start(words, {})
         simulated.world.sleep(5)
         said = simulated.output()
-    assert said[1:] == ["1 precious"], said
+    assert said[1:] == ["1 mine"], said
     outcomes = json.loads(said[0])
     between_mounts = {
         "os.rename('link/file', 'taken')",
         "os.rename('own', 'link/file')",
         "by_hard_link()",
+        "os.link('own', 'link/new')",
     }
-    assert outcomes == {call: "EXDEV" if call in between_mounts else "EROFS" for call in outcomes}
+    assert outcomes == {call: "EXDEV" if call in between_mounts else "ok" for call in outcomes}
 
 
 def test_the_python_guest_leaves_a_program_that_writes_to_tmp_to_the_native_kernel(
@@ -130,7 +139,9 @@ def test_the_python_guest_leaves_a_program_that_writes_to_tmp_to_the_native_kern
     path = f"/tmp/labrys-test-{os.getpid()}"
     with SimulatedProgram(tmp_path, f"open({path!r}, 'w')") as simulated:
         simulated.start()
-        with pytest.raises(ClusterError, match=r"program.py:1: the program writes to /tmp"):
+        with pytest.raises(
+            ClusterError, match=r"program.py:1: the program writes outside its home"
+        ):
             simulated.world.sleep(1)
     assert not os.path.exists(path)
 
@@ -179,3 +190,57 @@ def test_faults_uploads_logs_and_the_clean_up_follow_only_links_inside(host: Pat
         env.collect_logs("n1", logs := host.parent / "logs")
     assert sorted(path.name for path in logs.iterdir()) == ["log", "near"]
     assert (logs / "near").read_text() == "mine"
+
+
+def _start_natively(simulated: SimulatedProgram, node: str, *words: str) -> None:
+    argv = [sys.executable, "-I", "-S", PROGRAM, *words]
+    simulated.machine(node).start(argv, {}, NativeProcess)
+    simulated.world.sleep(1)
+
+
+def test_a_file_outside_has_the_same_facts_in_each_run_and_after_a_restart(host: Path) -> None:
+    program = f"""
+        import os
+        with open({str(host / "new")!r}, "a") as file:
+            print(file.tell(), os.stat(file.name)[1:], os.stat({str(host / "script")!r}).st_mtime)
+            file.write("x")
+    """
+    outputs = []
+    for _ in range(2):
+        with SimulatedProgram(host.parent, program) as simulated:
+            simulated.env.run("n1", f"touch {host}/script")
+            _start_natively(simulated, "n1")
+            _start_natively(simulated, "n1")
+            outputs.append(simulated.output())
+    assert outputs[0] == outputs[1]
+    assert [line.split()[0] for line in outputs[0]] == ["0", "1"]
+    assert all(line.endswith(" 946684800.0") for line in outputs[0])
+
+
+def test_a_node_can_be_a_program_that_a_script_has_built_in_the_project(host: Path) -> None:
+    with SimulatedProgram(host.parent, "") as simulated:
+        machine, built = simulated.machine(), str(host / "built")
+        assert start_problem(built, machine.home, machine.inside, machine.view())
+        assert simulated.env.run("n1", f"cp /bin/echo {built}").code == 0
+        assert start_problem(built, machine.home, machine.inside, machine.view()) is None
+        machine.start([built, "hello"], {}, NativeProcess)
+        simulated.world.sleep(1)
+        assert simulated.output() == ["hello"]
+
+
+@pytest.mark.parametrize(("mode", "is_noted"), [("a", False), ("a+", True)])
+def test_a_node_that_reads_what_another_writes_outside_is_noted(
+    mode: str, is_noted: bool, host: Path
+) -> None:
+    program = f"open({str(host / 'new')!r}, {mode!r}).write('x')"
+    with SimulatedProgram(host.parent, program, nodes=2) as simulated:
+        for node in ("n1", "n1", "n2"):
+            _start_natively(simulated, node)
+        assert simulated.output("n1") == []
+        assert simulated.output("n2") == [f"{SHARED_FILE} {host}/new, which n1 writes"] * is_noted
+
+
+def test_a_script_sees_neither_the_machines_processes_nor_its_kernel_settings(host: Path) -> None:
+    with SimulatedProgram(host.parent, "") as simulated:
+        script = f"test ! -e /proc/{os.getpid()} && test ! -w /proc/sys/vm/drop_caches"
+        assert simulated.env.run("n1", script).code == 0

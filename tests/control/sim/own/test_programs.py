@@ -198,7 +198,7 @@ def test_the_next_run_of_a_process_has_the_same_memory_without_importing_again(
     Path(cache_from_source(guest)).unlink(missing_ok=True)
     for _ in range(3):
         runs.append(output_of(tmp_path, program))
-        with zygote.lent_zygote(tmp_path) as lent:
+        with zygote.lent_zygote() as lent:
             runs[-1].append(str(lent.pid))
     assert runs[0] == runs[1] == runs[2]
     imported = lent.root / "imported"
