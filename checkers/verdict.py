@@ -51,6 +51,8 @@ class Cause(StrEnum):
     """Something that the check needs is missing, such as a final read, a log or a file."""
     UNSUITABLE = "unsuitable"
     """The form of the history allows no decision, for example because values repeat."""
+    SHARED_FILE = "shared-file"
+    """Simulated nodes shared a file that each would have on its own machine."""
     OTHER = "other"
     """The checker named no cause."""
     UNSUPPORTED = "unsupported"

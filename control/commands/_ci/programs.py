@@ -27,7 +27,7 @@ _ON_RUNNERS: Final = re.compile(
     r"[\d.-]*(t64)?"
 )
 """What every CI runner has besides the essential packages: above all Python and its libraries."""
-_OF_SIMULATOR: Final = ("mount", "nsenter", "setarch", "unshare")
+_OF_SIMULATOR: Final = ("mount", "nsenter", "setarch", "setpriv", "unshare")
 _OF_MACHINE: Final = (
     "/dev",
     "/etc",

@@ -61,6 +61,7 @@ VERDICT_RULES: Final[tuple[Rule, ...]] = (
     regression.accept_regression,  # checkers that saw too little: unknown to valid
     regression.require_places,  # coverage: valid to unknown
     unreached.require_reach,  # coverage: valid to unknown
+    simulation.doubt_shared_files,  # any checker: invalid to unknown
     simulation.name_flood,  # adds an unknown result; availability: invalid to unknown
     causes.complete_evidence,  # evidence: valid to unknown, so it has to see the final verdicts
 )

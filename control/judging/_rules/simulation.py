@@ -6,7 +6,13 @@ from typing import Final
 import msgspec
 
 from labrys.checkers.run import liveness as _liveness
-from labrys.checkers.run._logs.marks import INEXACT, TOO_EARLY, UNKNOWN_CALL, without_time
+from labrys.checkers.run._logs.marks import (
+    INEXACT,
+    SHARED_FILE,
+    TOO_EARLY,
+    UNKNOWN_CALL,
+    without_time,
+)
 from labrys.checkers.run._logs.tally import _AFTER_UNKNOWN_CALLS
 from labrys.checkers.run.availability import Availability
 from labrys.checkers.run.logs import LogPatterns
@@ -19,6 +25,10 @@ NAME: Final = "simulation"
 FLOODED: Final = "flood"
 _FLUSHES: Final = "flushes"
 _OURS: Final = "labrys: "
+_SHARED_FILE_HINT: Final = (
+    "keep each node's files below self.home(node); if the nodes are meant to share this one, "
+    "put it in the system's shared_folder"
+)
 
 
 def excuse_unknown_calls(results: Results, facts: Facts) -> Results:
@@ -37,6 +47,23 @@ def excuse_unknown_calls(results: Results, facts: Facts) -> Results:
     return results | {_liveness.NAME: excused}
 
 
+def doubt_shared_files(results: Results, facts: Facts) -> Results:
+    """Convict no cluster whose nodes have mixed their data in one file outside their homes."""
+    invalid = {name: each for name, each in results.items() if each.verdict is Verdict.INVALID}
+    if not invalid or not backend_of(facts.spec.env).is_simulated:
+        return results
+    for node, log in facts.evidence.logs.items():
+        for line in (without_time(line).strip() for line in log if SHARED_FILE in line):
+            says, hint = f"however, {node} {line.removeprefix(_OURS)}", _SHARED_FILE_HINT
+            return results | {
+                name: CheckResult(
+                    Verdict.UNKNOWN, f"{each.reason} ({says})", hint, cause=Cause.SHARED_FILE
+                )
+                for name, each in invalid.items()
+            }
+    return results
+
+
 def name_flood(results: Results, facts: Facts) -> Results:
     """Make a run unknown that a flood has ended. labrys killed that node, so requests may fail."""
     if not backend_of(facts.spec.env).is_simulated:
@@ -52,12 +79,12 @@ def name_flood(results: Results, facts: Facts) -> Results:
 
 
 def add_notes(results: Results, facts: Facts) -> Results:
-    """Add unknown system calls, what the seed did not decide, and sends before flushes."""
+    """Add unknown system calls, shared files, what the seed did not decide, and early sends."""
     notes: dict[str, dict[str, None]] = {}
     habits: dict[str, list[str]] = {}
     for node, lines in facts.evidence.logs.items():
         for line in (without_time(line) for line in lines if _OURS in line):
-            if line.startswith((UNKNOWN_CALL, INEXACT)):
+            if line.startswith((UNKNOWN_CALL, INEXACT, SHARED_FILE)):
                 notes.setdefault(line.removeprefix(_OURS).strip(), {})[node] = None
             elif line.startswith(TOO_EARLY):
                 habits.setdefault(line.removeprefix(TOO_EARLY).strip(), []).append(node)

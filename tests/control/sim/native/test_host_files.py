@@ -20,6 +20,7 @@ from labrys.control.nemesis.storage.damage import damage
 from labrys.control.run._diagnostics.data import _simulated
 from labrys.control.sim._native.launch import start_problem
 from labrys.control.sim._native.process import NativeProcess
+from labrys.control.sim.own import scripts
 
 _ATTEMPTS = """
 import ctypes, errno, json, os, socket, sys
@@ -244,3 +245,12 @@ def test_a_script_sees_neither_the_machines_processes_nor_its_kernel_settings(ho
     with SimulatedProgram(host.parent, "") as simulated:
         script = f"test ! -e /proc/{os.getpid()} && test ! -w /proc/sys/vm/drop_caches"
         assert simulated.env.run("n1", script).code == 0
+
+
+@pytest.mark.parametrize("is_offline", [False, True])
+def test_a_script_for_other_machines_gets_no_network_even_during_the_installation(
+    is_offline: bool, host: Path
+) -> None:
+    with SimulatedProgram(host.parent, "") as simulated, scripts.offline(is_offline):
+        network = simulated.env.run("n1", "readlink /proc/self/ns/net").out.strip()
+    assert (network != os.readlink("/proc/self/ns/net")) is is_offline

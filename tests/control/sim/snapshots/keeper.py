@@ -42,6 +42,9 @@ def leave_traces():
         (DATA / "settings").chmod(0o400)
         if HABIT == "removes-a-folder" and (DATA / "spool").exists():
             (DATA / "spool").rmdir()
+        if HABIT == "writes-outside":
+            with Path(__file__).with_name("outside").open("a") as outside:
+                print(outside.write("x"), outside.tell())
     facts = os.fstat(journal.fileno())
     seen = [shared[0], nameless.tell(), os.pread(nameless.fileno(), 9, 0), os.listdir(DATA)]
     print(*seen, facts.st_ino, facts.st_nlink, facts.st_size, (DATA / "settings").stat().st_mode)

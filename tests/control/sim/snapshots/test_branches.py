@@ -66,7 +66,10 @@ def test_a_jvm_comes_back(tmp_path):
     assert compare_branches(java_store(tmp_path), kinds, tmp_path) == (3, 1)
 
 
-@pytest.mark.parametrize(("habit", "counts"), [("removes-a-folder", (2, 2)), ("advises", (0, 1))])
+@pytest.mark.parametrize(
+    ("habit", "counts"),
+    [("removes-a-folder", (2, 2)), ("writes-outside", (2, 2)), ("advises", (0, 1))],
+)
 def test_what_cannot_come_back_exactly_is_set_up_again(tmp_path, habit, counts):
     fields = KEEPER | {"system_options": {"habit": habit}}
     assert compare_branches(fields, [None, None], tmp_path) == counts
