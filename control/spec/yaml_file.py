@@ -7,10 +7,11 @@ from typing import Any, ClassVar, Final
 
 import yaml
 
-from labrys.checkers.formats.text_file import not_utf8, read_utf8
+from labrys.checkers.formats.text_file import in_utf8, not_utf8
 from labrys.control.errors import UsageError
 from labrys.control.given_file import given_file
 
+_MIB_MAX: Final = 64
 _NO_BREAK_SPACE: Final = "\N{NO-BREAK SPACE}"
 _COMMENT: Final = re.compile(r"(?:^|[ \t])#.*")
 
@@ -44,7 +45,11 @@ class YamlFile:
         """Read the file, which should contain a `noun`. Raises UsageError naming file and line."""
         self._path = path
         try:
-            self._text = text = read_utf8(given_file(path) or path).decode()
+            with (given_file(path) or path).open("rb") as file:
+                data = file.read((_MIB_MAX << 20) + 1)
+            if len(data) > _MIB_MAX << 20:
+                raise UsageError(f"{path}: a {noun} may have at most {_MIB_MAX} MiB")
+            self._text = text = in_utf8(data).decode()
         except OSError as error:
             raise UsageError(f"{path}: cannot read the {noun}: {error.strerror}") from error
         except UnicodeDecodeError as error:
@@ -165,6 +170,14 @@ class _Loader(_SafeLoader):  # type: ignore[misc]
         if root is not None:
             _assert_sound(root)
         return root
+
+    def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        """Give a place to the errors that PyYAML lets through, as for `0x_` and `!!bool x`."""
+        try:
+            return super().construct_object(node, deep)
+        except (ValueError, LookupError, AttributeError) as error:
+            kind = node.tag.rpartition(":")[2]
+            raise _problem(f"{node.value!r:.40} is not a valid {kind}", node) from error
 
     def construct_yaml_int(self, node: yaml.ScalarNode) -> int:
         """Return a whole number, ignoring leading zeros."""

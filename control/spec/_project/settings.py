@@ -42,6 +42,6 @@ def _in_yaml() -> dict[str, Any]:
     fields = {} if file.content is None else file.content  # It may have only comments.
     if not isinstance(fields, dict):
         raise UsageError(
-            f"{YAML}: expected spec fields such as 'nodes: 3', not {fields!r}{file.hint()}"
+            f"{YAML}: expected spec fields such as 'nodes: 3', not {fields!r:.80}{file.hint()}"
         )
     return fields

@@ -1,5 +1,7 @@
 """YAML as people write it: what it looks like, or an error, and soon."""
 
+from pathlib import Path
+
 import msgspec
 import pytest
 import yaml
@@ -82,3 +84,27 @@ def test_yes_and_no_are_booleans_where_an_option_is_one_and_words_elsewhere(tmp_
     assert parse_faults(spec.faults)["delay"].reorder is True
     planned = {"at_s": 3, "hold_s": 1, "kind": "delay", "plan": {"reorder": "off"}}
     assert msgspec.convert(planned, PlannedFault).plan == {"reorder": False}
+
+
+@pytest.mark.parametrize(
+    "value", ["0x_", "0b_", "!!int ''", "!!float x", "!!bool x", "!!timestamp 2001-13-45"]
+)
+def test_a_value_that_does_not_fit_its_type_is_refused_with_its_line(value, tmp_path):
+    (file := tmp_path / "spec.yaml").write_text(f"nodes: 3\nseed: {value}\n")
+    with pytest.raises(UsageError, match=r"spec\.yaml:2:7: not YAML: .* is not a valid"):
+        read_spec(file)
+
+
+@pytest.mark.parametrize(
+    ("line", "words"), [("- {at_s: 1, kind: kill}", "--fault-plan"), ("text", "not 'text text")]
+)
+def test_an_error_does_not_quote_a_whole_file(line, words, tmp_path):
+    (file := tmp_path / "plan.yaml").write_text(f"{line}\n" * 500)
+    with pytest.raises(UsageError, match=words) as raised:
+        read_spec(file)
+    assert len(str(raised.value)) < len(str(file)) + 200
+
+
+def test_a_file_without_end_is_refused():
+    with pytest.raises(UsageError, match="/dev/zero: a spec may have at most 64 MiB"):
+        read_spec(Path("/dev/zero"))
