@@ -60,6 +60,8 @@ class Evidence(msgspec.Struct, frozen=True):
     """The lines of a system's `log_files`, by node and by their path in the run."""
     _leaders: Mapping[int, str] = {}
     """By the id of a fault: the node that was the leader when it began, if that is known."""
+    _standstills: Sequence[tuple[int, int]] = ()
+    """The times in which labrys itself did not run, on the clock of the history."""
     _operations: Callable[[], Iterable[Operation]] | None = None
     """Yields all operations, for a checker of the run that gets only the history's beginning."""
 

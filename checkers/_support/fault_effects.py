@@ -7,6 +7,8 @@ from labrys.checkers.fault import FaultEvent
 
 ENDED_BY: Final = "ended_by"
 """In the evidence from a node: the kind of fault that has ended this one there before its undo."""
+COMMAND: Final = "command"
+"""The field of a plan which says that the fault was sent among the writes."""
 
 
 class Effects(NamedTuple):
@@ -67,6 +69,17 @@ EFFECTS: Final[Mapping[str, Effects]] = {
 def effects_of(event: FaultEvent) -> Effects:
     """Return the effects of the fault to which an event of the ledger belongs."""
     return effects_of_kind(event.kind, is_own=event.shadows_built_in)
+
+
+def is_command(planned: FaultEvent) -> bool:
+    """Whether a fault only sends requests, and so excuses nothing else."""
+    return bool(planned.plan.get(COMMAND))
+
+
+def can_lose_requests(planned: FaultEvent) -> bool:
+    """Whether even a correct store may never answer a request that meets this fault."""
+    is_slow_disk = planned.kind == "disk" and planned.plan.get("mode") == "slow"
+    return not (effects_of(planned).only_slows or is_slow_disk or is_command(planned))
 
 
 def effects_of_kind(kind: str, *, is_own: bool = False) -> Effects:

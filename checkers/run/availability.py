@@ -12,7 +12,8 @@ from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultStage
 from labrys.checkers.history import _OK, FINAL, HEAL, MAIN, Operation, Phases
-from labrys.checkers.run._facts.service import Service, Traffic, service_in_words
+from labrys.checkers.run._facts.service import Service, service_in_words
+from labrys.checkers.run._facts.timeline import Traffic
 from labrys.checkers.run.errors import _example, error_code, was_answered
 from labrys.checkers.run.measure import Measure, Measuring
 from labrys.checkers.text import counted
@@ -36,7 +37,7 @@ class Availability(Measuring):
     _traffic = Traffic()
 
     def __init__(self, least: float = 0.0, *, _traffic: Traffic = _traffic) -> None:
-        """`least` is the fraction of the operations of the main phase that have to be ok."""
+        """`least` is the fraction of the operations of the main phase that need an answer."""
         self._least = least
         self._traffic = _traffic
 
@@ -131,7 +132,7 @@ class _WorstSecond:
 
 
 class _Demand:
-    """Holds the operations that ended against the fraction that has to be ok."""
+    """Holds the operations that ended against the fraction that needs an answer."""
 
     def __init__(self, least: float) -> None:
         self._least = least
@@ -141,8 +142,8 @@ class _Demand:
     def see(self, operation: Operation) -> None:
         if self._least and operation.completion is not None:
             self._ended.ops += 1
-            self._ended.ok += operation.is_ok
-            if not operation.is_ok and self._first_failure is None:
+            self._ended.ok += (is_answered := was_answered(operation))
+            if not is_answered and self._first_failure is None:
                 self._first_failure = operation
 
     def applied_to(self, figures: CheckResult) -> CheckResult:
@@ -152,9 +153,11 @@ class _Demand:
         end = first.completion
         assert end is not None, "only those are seen"
         wanted = "all" if self._least == 1 else f"{self._least * 100:g}%"
-        short = f"{ended.ok} of {counted(ended.ops, 'operation')} succeeded, but {wanted} must"
+        short = (
+            f"{ended.ok} of {counted(ended.ops, 'operation')} were answered, but {wanted} must be"
+        )
         finding = Finding(
-            f"Unavailable: {short}; the first unsuccessful one is the "
+            f"Unavailable: {short}; the first unanswered one is the "
             f"{first.f}{on_node(first)}{began_at(first)} ({error_code(end)}{_example(end)}).",
             ops=(first.call,),
             key=first.key,

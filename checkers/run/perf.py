@@ -11,7 +11,7 @@ from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import _OK, MAIN, Operation, Phases
 from labrys.checkers.op import OpType
 from labrys.checkers.run._facts.calm import FaultPeriods
-from labrys.checkers.run._facts.timeouts import Timeouts
+from labrys.checkers.run._facts.latencies import Latencies
 from labrys.checkers.run.measure import Measure, Measuring
 from labrys.checkers.run.quantiles import Sample
 from labrys.checkers.text import counted
@@ -42,7 +42,7 @@ class Perf(Measuring):
 
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
         """Measure how long the clients' operations took."""
-        return _Latencies(evidence.faults, self._timeout_s)
+        return _Latencies(evidence, self._timeout_s)
 
 
 class _Slowdown:
@@ -97,10 +97,12 @@ class _Slowdown:
 
 
 class _Latencies:
-    def __init__(self, faults: Sequence[FaultEvent], timeout_s: float) -> None:
-        self._slowdown = _Slowdown(faults)
-        self._timeouts = Timeouts(faults, timeout_s)
+    def __init__(self, evidence: Evidence, timeout_s: float) -> None:
+        self._slowdown = _Slowdown(evidence.faults)
+        self._calm = Latencies(evidence.faults, evidence._standstills, timeout_s)
         self._timed_out: dict[str, Sample] = defaultdict(Sample)
+        self._waited: dict[str, Sample] = defaultdict(Sample)
+        """Both are by function, outside faults. This has the successes, if a fault excuses any."""
         self._took: dict[str, dict[OpType, Sample]] = defaultdict(lambda: defaultdict(Sample))
         self._first_ns: int | None = None
         self._last_ns = 0
@@ -116,10 +118,14 @@ class _Latencies:
         if phase != MAIN:
             return
         self._took[operation.invoke.f][completion.type].add(took_ns)
-        if is_ok:
-            self._timeouts.see_success(operation)
-        elif self._timeouts.is_unexplained(operation):
-            self._timed_out[operation.invoke.f].add(took_ns)
+        if not is_ok:
+            if (calm_ns := self._calm.of_timeout(operation)) is not None:
+                samples = self._timed_out if calm_ns == took_ns else self._waited
+                samples[operation.invoke.f].add(calm_ns)
+        elif self._calm.excuses_some:
+            calm_ns = self._calm.of_success(operation.invoke, completion.time)
+            if calm_ns is not None:
+                self._waited[operation.invoke.f].add(calm_ns)
         if self._first_ns is None or began < self._first_ns:
             self._first_ns = began
         if completion.time > self._last_ns:
@@ -145,7 +151,7 @@ class _Latencies:
         )
         summary = f"{rate:.0f} ops/s; latency p50/p99: {told}"
         data = {"latency_ms": figures, "ok_per_s": round(rate, 1), "seconds": round(seconds, 3)}
-        both = {f: self._with_timeouts(f) for f in self._timed_out}
+        both = {f: self._with_timeouts(f) for f in sorted({*self._timed_out, *self._waited})}
         if timed := {f: its for f, its in both.items() if its["count"] >= _TIMED_MIN}:
             data["latency_with_timeouts_ms"] = timed
         if count := sum(each.count for each in self._timed_out.values()):
@@ -162,7 +168,8 @@ class _Latencies:
 
     def _with_timeouts(self, f: str) -> dict[str, float]:
         """A server may give up sooner than its slow successes end, which must lower no figure."""
-        succeeded, timed_out = self._took[f].get(_OK, Sample()), self._timed_out[f]
+        all_successes, timed_out = self._took[f].get(_OK, Sample()), self._timed_out[f]
+        succeeded = self._waited[f] if self._calm.excuses_some else all_successes
         both, least = Sample._of_all([succeeded, timed_out]), _in_ms(succeeded)
         times = {name: max(time_ms, least.get(name, 0)) for name, time_ms in _in_ms(both).items()}
         return {"count": both.count, "timeouts": timed_out.count, **times}

@@ -11,6 +11,8 @@ import statistics
 from collections.abc import Callable, Sequence
 from typing import Final
 
+from labrys.checkers.history import FOREVER
+from labrys.checkers.run._facts.timeline import REACH_NS
 from labrys.control._moves.load import Load
 from labrys.control._moves.nodes import SECOND_NS, World
 from labrys.control._moves.watcher import EXCHANGE_LATENCIES, Watcher
@@ -44,6 +46,7 @@ class Asking:
         start_ns: int,
         long_wait_ns: int,
         followers_refuse: bool,
+        checks_progress: bool,
         is_over: Callable[[], bool],
         between_writes: Callable[[], None],
     ) -> None:
@@ -53,6 +56,8 @@ class Asking:
         self._world, self._load, self._watcher = world, load, watcher
         self._followers_refuse, self._is_over = followers_refuse, is_over
         self._between_writes = between_writes
+        self._checks_progress = checks_progress
+        self._poll_max_ns = REACH_NS * 3 // 4 if checks_progress else FOREVER
         self.start_ns = max(start_ns, _START_MIN_NS)
         self._outages_ns = [self.start_ns]
         """The times without service, of the moves that had to wait for a step or a poll."""
@@ -201,10 +206,11 @@ class Asking:
         due_ns = self._asked_ns + self._poll_ns
         if has_stepped:
             due_ns = stepped_ns + round(_QUIET_LATENCIES * load.latency.ns)
+        due_ns = min(due_ns, self._asked_ns + self._poll_max_ns)
         if now_ns >= due_ns:
             self._turns, self._asked_ns = self._in_order(move, nodes), now_ns
             self._is_hasty = move.hasty and has_stepped  # a poll finds even a slow server
-            due_ns = now_ns + self._poll_ns
+            due_ns = now_ns + min(self._poll_ns, self._poll_max_ns)
         if (node := next((each for each in self._turns if not load.open[each]), None)) is None:
             return due_ns
         if now_ns >= self._sent_ns + self._exchange_ns or not any(map(load.open.get, nodes)):

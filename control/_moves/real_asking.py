@@ -45,6 +45,8 @@ class RealAsking(Asking):
     @property
     def stall_ns(self) -> int:
         """See `Asking`."""
+        if self._checks_progress:  # Only a long wait can show that the promise is broken.
+            return self.long_wait_ns
         return _STALL_OUTAGES * self.outage_ns + self.start_ns
 
     def warm_up(self, nodes: Sequence[str]) -> bool:

@@ -211,7 +211,7 @@ _OPTIONS: Final = (
         "--availability",
         metavar="total|FRACTION",
         callback=lambda context, option, text: _availability(text),
-        help="Fail the test unless this fraction of the operations in the main phase succeeds. "
+        help="Fail the test unless this fraction of the operations in the main phase is answered. "
         "total means all of them.",
     ),
     click.option(

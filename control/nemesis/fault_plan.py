@@ -7,6 +7,7 @@ from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers._support.fault_effects import COMMAND
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import HEAL, MAIN, PHASE
 from labrys.checkers.op import NEMESIS, Op
@@ -15,7 +16,7 @@ from labrys.control.errors import UsageError
 from labrys.control.nemesis._routine.age import UNTIL_TIMER
 from labrys.control.nemesis._targeting.target_words import roles_of
 from labrys.control.nemesis._timing import events
-from labrys.control.nemesis._timing.background import BACKGROUND, COMMAND
+from labrys.control.nemesis._timing.background import BACKGROUND
 from labrys.control.nemesis._timing.waiting import WaitingFault
 from labrys.control.nemesis.network.answers import _CUT, _FIELDS_OF_CUT, Answers, _asks_for_cut
 from labrys.control.nemesis.package import FaultPackage

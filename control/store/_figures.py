@@ -22,6 +22,7 @@ def figures_of(results: Mapping[str, Any]) -> Figures:
     )
     peak_bytes = max(results.get("peak_memory_bytes", {}).values(), default=None)
     with_timeouts = perf.get("latency_with_timeouts_ms", {})
+    answered = availability.get("answered_rate") if perf else None
     found = {
         "rate": perf.get("ok_per_s"),
         **{
@@ -37,7 +38,8 @@ def figures_of(results: Mapping[str, Any]) -> Figures:
         },
         **{f"timeouts:{f}": both["timeouts"] / both["count"] for f, both in with_timeouts.items()},
         **{name: availability.get(name) for name in _OF_OUTAGES},
-        "availability": availability.get("answered_rate") if perf else None,
+        "availability": answered,
+        "least_availability": answered and min(answered, availability.get("time_served", 1)),
         "recovery_s": availability.get("recovery_s") if results.get("faults") else None,
         "memory_mib": peak_bytes and peak_bytes / 2**20,
     }

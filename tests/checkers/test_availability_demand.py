@@ -33,8 +33,8 @@ def test_one_failure_breaks_total_availability(failure: str) -> None:
     (finding,) = judged(1, main=f"ok {failure} ok").findings
     assert finding.kind == "unavailable"
     assert finding.message == (
-        "Unavailable: 2 of 3 operations succeeded, but all must; the first unsuccessful one is the "
-        "add on n2 at 0.000 s (timeout)."
+        "Unavailable: 2 of 3 operations were answered, but all must be; the first unanswered one "
+        "is the add on n2 at 0.000 s (timeout)."
     )
 
 

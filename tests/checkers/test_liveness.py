@@ -6,14 +6,13 @@ from itertools import combinations
 import pytest
 from tests.checkers.played_run import NODES, SECOND, Played, is_read
 
-from labrys.checkers.history import History
-from labrys.checkers.run._stalls import Stalls
+from labrys.checkers.run._facts.timeline import Traffic
 from labrys.checkers.run.liveness import Liveness, NotRecovered
 from labrys.checkers.verdict import Cause, Verdict
 
 
 def judged(run, **more):
-    return run.judged(Liveness(NODES, is_read, pause_max_s=4, **more))
+    return run.judged(Liveness(NODES, Traffic(is_read), **more))
 
 
 def stalled(seconds=12, *, reads_work=False):
@@ -28,7 +27,7 @@ def stalled(seconds=12, *, reads_work=False):
 
 def test_a_stall_beside_a_healthy_majority_is_named_and_breaks_a_promise():
     run = stalled().fault("kill", ["n3"], 1, 13)
-    says = "nothing succeeded for 11.9 s starting at 1.0 s, while no fault affected n1, n2"
+    says = "nothing succeeded for 11.8 s starting at 1.0 s, while no fault affected n1, n2"
     assert (judged(run).verdict, judged(run).summary) == (Verdict.VALID, says)
     assert judged(run, progress_within_s=15).verdict is Verdict.VALID
     (finding,) = judged(run, progress_within_s=10).findings
@@ -71,16 +70,18 @@ def test_nodes_that_do_not_hear_each_other_are_no_healthy_majority():
     assert judged(run, progress_within_s=10).verdict is Verdict.VALID
 
 
-def test_clients_that_stood_still_show_no_stall():
+def test_clients_that_hardly_asked_show_neither_a_stall_nor_progress():
     run = Played()
     for _ in range(4):
         run.op("write", error="timeout").op("write", error="timeout").now += 20 * SECOND
-    assert judged(run, progress_within_s=10).verdict is Verdict.VALID
+    assert judged(run, progress_within_s=10).verdict is Verdict.UNKNOWN
+    assert judged(run).verdict is Verdict.VALID
 
 
 @pytest.mark.parametrize("seed", range(40))
 def test_the_longest_stall_is_that_of_a_search_through_all_stretches(seed):
-    rng, run, hits = random.Random(seed), Played(), []
+    rng, run, hits = random.Random(seed), Played(), [(0, 1, ["n3"])]
+    run.fault("kill", ["n3"], 0, 0.1)  # Without any fault, the last request's wait would count too.
     for _ in range(rng.randrange(5)):
         start = rng.randrange(60)
         hits.append((start, start + rng.randint(1, 20), rng.sample(NODES[1:], rng.randint(1, 2))))
@@ -88,17 +89,14 @@ def test_the_longest_stall_is_that_of_a_search_through_all_stretches(seed):
     works = [rng.random() < 0.04 for _ in range(60)]
     for is_ok in works:
         run.op("write", error=None if is_ok else "timeout")
-    stalls = Stalls(NODES, sorted(run.faults, key=lambda event: event.time), SECOND // 2, SECOND)
-    for operation in History(run.ops).operations:
-        stalls.see(operation)
     lengths = [
         last - first
         for first, last in combinations(range(60), 2)
         if last - first >= 5 and not any(works[first : last + 1])
         if len({n for start, end, nodes in hits if start < last and end > first for n in nodes}) < 2
     ]
-    found = stalls.longest()
-    assert (found and found.length_ns * 10 // SECOND) == max(lengths, default=None)
+    found = judged(run, progress_within_s=0.5).data.get("stall")
+    assert (found and round(found["seconds"] * 10)) == max(lengths, default=None)
 
 
 STUCK = NotRecovered({"n2": "no answer"}, 35.0)

@@ -46,7 +46,7 @@ class Declared(NamedTuple):
     """Whether a response that the client could not read makes the run unknown."""
 
 
-def _refers_to_leader(completion: Op) -> bool:
+def refers_to_leader(completion: Op) -> bool:
     """Whether an error says that the node is a follower, rather than that it is broken."""
     code, message = error_code(completion), _message(completion)
     return bool(FOLLOWER_CODE.search(code) or _FOLLOWER_MESSAGE.search(message))
@@ -154,7 +154,7 @@ class AfterHeal:
         self._is_scripted = is_scripted
         self._followers_refuse = declared.followers_refuse
         self._errors_identify_followers = declared.errors_identify_followers
-        self._refers_to_leader: dict[str, bool] = {}
+        self.refers_to_leader: dict[str, bool] = {}
         """By node: whether its last error, outside the faults, said that it is a follower."""
         # A client that a fault has hit may have left a lock held.
         self._harmless = {"held", *declared.harmless_errors}
@@ -224,7 +224,7 @@ class AfterHeal:
             if invoke.f in self._worked:
                 self._outage.add(error_code(completion))
             if is_at_first:
-                self._refers_to_leader[node] = _refers_to_leader(completion)
+                self.refers_to_leader[node] = refers_to_leader(completion)
         if invoke.f == "cas":
             self._see_cas(node, operation)
         # A read-only replica may report a mismatch, or that a queue is empty.
@@ -251,7 +251,7 @@ class AfterHeal:
             self.answering.add(node)
         else:
             self._failed.setdefault(node, _Failures()).add(operation, completion)
-            self._refers_to_leader[node] = _refers_to_leader(completion)
+            self.refers_to_leader[node] = refers_to_leader(completion)
 
     def _see_final_write(self, operation: Operation) -> None:
         self._rereads = _Reads(self._is_read)  # the reads after the last write count
@@ -302,7 +302,7 @@ class AfterHeal:
         """
         if not self._errors_identify_followers or len(self.answering) != 1:
             return set()
-        return {node for node, refers in self._refers_to_leader.items() if refers}
+        return {node for node, refers in self.refers_to_leader.items() if refers}
 
     def _like_followers(self) -> list[str]:
         usual = self._of_all.usual_refusals()

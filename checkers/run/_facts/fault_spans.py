@@ -7,6 +7,7 @@ from labrys.checkers._support.fault_effects import Effects, effects_of
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import FOREVER
 from labrys.checkers.run._facts.calm import GRADUAL
+from labrys.checkers.run._facts.times import Times
 
 
 class Span(NamedTuple):
@@ -78,19 +79,16 @@ def _able_to_lead(nodes: Collection[str], active: Sequence[Span]) -> set[str]:
     }
 
 
-def recovery_ns(healed_ns: int, served_ns: int, spans: Sequence[Span]) -> int:
-    """Return the time from a heal to the end of its outage that no other fault accounts for.
+def recovery_times(healed_ns: int, served_ns: int, spans: Sequence[Span]) -> Times:
+    """Return the times from a heal to the end of its outage that no other fault accounts for.
 
     A fault that ends a process or cuts connections starts a new recovery.
     """
-    total_ns, from_ns = 0, healed_ns
-    for span in spans:
+    others = Times()
+    for span in spans if healed_ns < served_ns else ():
         if span.start_ns >= served_ns:
             break
-        if span.end_ns <= healed_ns or span.effects.only_slows:
-            continue
-        total_ns += max(span.start_ns - from_ns, 0)
-        if span.effects.ends_process or span.effects.cuts_connections:
-            return total_ns
-        from_ns = max(from_ns, span.end_ns)
-    return total_ns + max(served_ns - from_ns, 0)
+        if span.end_ns > healed_ns and not span.effects.only_slows:
+            starts_anew = span.effects.ends_process or span.effects.cuts_connections
+            others.append(span.start_ns, FOREVER if starts_anew else span.end_ns)
+    return Times([(healed_ns, served_ns)]).without(others)

@@ -6,10 +6,10 @@ from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers._support.fault_effects import COMMAND
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.run.stats import Stats
 from labrys.control.nemesis._timing import events
-from labrys.control.nemesis._timing.background import COMMAND
 from labrys.control.nemesis._timing.passed import name_of
 from labrys.control.node_names import role_of
 

@@ -17,8 +17,6 @@ from labrys.control.systems.own_file import in_words
 
 BACKGROUND: Final = "background"
 """The field of the plan."""
-COMMAND: Final = "command"
-"""The field of the plan which says that the fault was sent among the writes; see `commands`."""
 LEAD_S: Final = 0.05
 """How long after its operation the fault begins, unless its plan has a `delay_s`."""
 _POLL_S: Final = 0.01

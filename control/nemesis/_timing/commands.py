@@ -14,9 +14,10 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from labrys.checkers._support.fault_effects import COMMAND
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.control.nemesis._timing import conditions, events
-from labrys.control.nemesis._timing.background import BACKGROUND, COMMAND
+from labrys.control.nemesis._timing.background import BACKGROUND
 from labrys.control.nemesis.fault_plan import _LANE
 from labrys.control.nemesis.own import OwnFault
 from labrys.workloads.generator import NEVER, Generator, Pending, Step, assign, template

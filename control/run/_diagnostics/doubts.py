@@ -1,9 +1,9 @@
 """Why a cluster on real machines may be stuck without any fault of the database."""
 
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from time import monotonic
+from time import monotonic, monotonic_ns
 from typing import Final
 
 from labrys.control.environments.base import Environment, Readdressing, on_nodes
@@ -17,6 +17,8 @@ from labrys.workloads.client import UnavailableError
 _TICK_S: Final = 0.1
 _STOOD_STILL_MAX: Final = 0.5
 """The part of a wait for which this machine may have run nothing."""
+_STANDSTILL_MIN_S: Final = 0.3
+"""A tick that is only this late is too short to look like an outage."""
 _SHARE_MIN: Final = 0.1
 """The part of a core that a process on a node has to get."""
 _PROBE_S: Final = 10.0
@@ -26,7 +28,10 @@ _PROBE_S: Final = 10.0
 class Ticker:
     """Notices when this machine runs nothing, because it is overloaded or suspended."""
 
-    def __init__(self) -> None:
+    def __init__(self, clock_ns: Callable[[], int] = monotonic_ns) -> None:
+        self._clock_ns = clock_ns
+        self.standstills: list[tuple[int, int]] = []
+        """When it did not run, by that clock."""
         self._late_s = 0.0
         self._watched_s = 0.0
 
@@ -62,6 +67,9 @@ class Ticker:
             taken_s, last_s = now_s - last_s, now_s
             self._watched_s += taken_s
             self._late_s += max(0.0, taken_s - _TICK_S)
+            if taken_s - _TICK_S >= _STANDSTILL_MIN_S:
+                now_ns = self._clock_ns()
+                self.standstills.append((now_ns - round(taken_s * 1e9), now_ns))
 
 
 def doubts_of_nodes(system: ProcessSystem) -> list[str]:

@@ -72,6 +72,8 @@ class Ending(msgspec.Struct, frozen=True):
     preloaded: Preloaded = Preloaded()
     cut_short: str | None = None
     """When and why the main phase ended, if disk space or memory was running out."""
+    standstills: tuple[tuple[int, int], ...] = ()
+    """The times of the main phase in which labrys itself did not run."""
 
 
 def final_phase(

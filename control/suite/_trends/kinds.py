@@ -48,6 +48,7 @@ TRENDS: Final = {
 KINDS: Final = TRENDS | {
     "p50_with_timeouts_ms": Kind("median latency (with timeouts)", " ms"),
     "p99_with_timeouts_ms": Kind("p99 latency (with timeouts)", " ms"),
+    "least_availability": Kind("availability", "%", is_more_better=True),
     "timeouts": Kind("share of timeouts", "%"),
     "slowest_failover_s": Kind("slowest failover", " s"),
 }

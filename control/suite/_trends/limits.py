@@ -30,7 +30,7 @@ LIMITS: Final = {
     "min_rate": Limit(("rate",)),
     "max_p50_ms": Limit(("p50_ms", "p50_with_timeouts_ms"), timeouts_max=0.5),
     "max_p99_ms": Limit(("p99_ms", "p99_with_timeouts_ms"), timeouts_max=0.01),
-    "min_availability": Limit(("availability",)),
+    "min_availability": Limit(("availability", "least_availability")),
     "max_downtime_s": Limit(("downtime_s",), True),
     "max_outage_s": Limit(("longest_outage_s",), True),
     "max_failover_s": Limit(
