@@ -7,6 +7,7 @@ import stat
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from functools import cache
 from pathlib import Path
 from typing import Final
 
@@ -14,6 +15,7 @@ from labrys.control.stored_file import is_locked
 
 MEMORY: Final = Path("/dev/shm")
 """Where files are in memory, for folders that are not to touch a disk."""
+_DISK: Final = Path("/var/tmp")
 _COMMAND: Final = os.urandom(4).hex()
 """In the names of the folders of this process, and of those that it forks."""
 
@@ -32,19 +34,35 @@ def temporary_folder(purpose: str, place: Path | None = None) -> Iterator[Path]:
             try:
                 yield folder
             finally:
+                # Under its first name, nobody would find what a kill leaves of it.
+                shutil.rmtree(folder, ignore_errors=True)
                 with suppress(FileNotFoundError):
                     folder.rename(name)
         finally:
             os.close(held)
 
 
-def remove_left_folders(*, only_own: bool = False) -> list[str]:
+def on_disk() -> Path | None:
+    """Return the `place` for files that may grow large, if the usual one is in memory."""
+    is_usual = tempfile.gettempdir() == "/tmp"
+    return _DISK if is_usual and _is_tmp_in_memory() and os.access(_DISK, os.W_OK) else None
+
+
+def folders_for(purpose: str) -> list[Path]:
+    """Return the folders with this purpose, of any process."""
+    return [path for path in _folders("") if path.name.startswith(f"labrys-{purpose}-")]
+
+
+def remove_left_folders(*, only_own: bool = False, spared: str | None = None) -> list[str]:
     """Remove what killed processes of this user left, and return their names.
 
-    With `only_own`, only what those left that this process forked.
+    With `only_own`, only what those left that this process forked. Folders with the purpose
+    `spared` stay.
     """
     removed = []
     for path in _folders(_COMMAND if only_own else ""):
+        if spared and path.name.startswith(f"labrys-{spared}-"):
+            continue
         with suppress(OSError):  # another user's, or somebody else removes it
             facts = path.lstat()
             if not stat.S_ISDIR(facts.st_mode) or facts.st_uid != os.getuid() or is_locked(path):
@@ -63,6 +81,13 @@ def _is_any_in_use(pid: int) -> bool:
     return False
 
 
+@cache
+def _is_tmp_in_memory() -> bool:
+    with suppress(OSError):
+        return b" /tmp tmpfs " in Path("/proc/self/mounts").read_bytes()
+    return False
+
+
 def _folders(owner: str) -> list[Path]:
-    places = {Path(tempfile.gettempdir()), MEMORY}
+    places = {Path(tempfile.gettempdir()), MEMORY, on_disk() or MEMORY}
     return [path for place in places for path in place.glob(f"labrys-*-{owner}*.tmp")]

@@ -29,7 +29,8 @@ by_timing = pytest.mark.parametrize(
         pytest.param(ALL_AT_ONCE, id="all at once", marks=pytest.mark.nightly),
     ],
 )
-_MARK = "LABRYS_TEST_MARK"
+_MARK = "LC_LABRYS_MARK"
+"""It is named like a setting of the locale, so that nodes inherit it."""
 
 
 class WholeRun:

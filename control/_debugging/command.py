@@ -1,5 +1,6 @@
 """`labrys replay --until` and `--diagram`: from a finding of a simulated run to its cause."""
 
+import os
 import shlex
 import shutil
 from collections.abc import Callable, Mapping, Sequence
@@ -14,7 +15,9 @@ from labrys.control._debugging.moments import VIOLATION, Moments, Violation, sec
 from labrys.control._debugging.stack_summary import own_code_first
 from labrys.control._debugging.watched_replay import Replayed, Stop, replayed
 from labrys.control._messaging.journal import read_trace
+from labrys.control._secrets.found import Found
 from labrys.control._secrets.masking import masked
+from labrys.control._secrets.requests import watch
 from labrys.control.choices import check_choice
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import EXIT_INTERRUPTED, MachineError, UsageError
@@ -25,16 +28,18 @@ from labrys.control.report._diagram.rows import Focus, diagram_of
 from labrys.control.report.labels import one_line
 from labrys.control.run.replay import recorded_for
 from labrys.control.sim._inspection.debugging import Session
-from labrys.control.sim.base_environment import LOG, BaseEnvironment
+from labrys.control.sim.base_environment import BaseEnvironment
 from labrys.control.sim.base_machine import BaseMachine
 from labrys.control.sim.simulator import MS_NS, SECOND_NS
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, fetch_for
 from labrys.control.store._files.inspection import Inspection
-from labrys.control.store._files.masked import mask_file, remove_secret_files
+from labrys.control.store._files.masked import remove_secret_files
+from labrys.control.store._files.masked_logs import store_logs
 from labrys.control.store._files.trace import Trace
 from labrys.control.store.run_directory import RunDirectory, find_run, write_atomically
 from labrys.control.stored_file import detach
+from labrys.control.temporary import on_disk, temporary_folder
 
 _BEFORE_NS: Final = 3 * SECOND_NS
 _AFTER_NS: Final = 200 * MS_NS
@@ -317,23 +322,43 @@ class _Halt:
 
     def _keep(self, env: BaseEnvironment[Any], folder: Path) -> None:
         """Write the files and the log of each node, and the stacks; all or nothing."""
-        fresh = folder.with_name(f".{folder.name}")
+        fresh, found = folder.with_name(f".{folder.name}"), Found()
+        for each in (*env.world._traffic.of_set_up, *env.world._traffic.exchanges()):
+            watch(each.request + b"\n" + each.response, found)
         try:
             detach(fresh)
             detach(folder)
             shutil.rmtree(fresh, ignore_errors=True)
-            for name, machine in env.machines.items():
-                (fresh / name).mkdir(parents=True)
-                machine._copy_files(fresh / name / "home")
-                remove_secret_files(fresh / name / "home")
-                BaseEnvironment.collect_logs(env, name, fresh / name)
-                mask_file(fresh / name / LOG)
-            (fresh / _STACKS).write_text(masked(_text(self.nodes)))
+            with temporary_folder("unmasked", on_disk()) as private:
+                for name, machine in env.machines.items():
+                    (place := private / "nodes" / name).mkdir(parents=True)
+                    BaseEnvironment.collect_logs(env, name, place)
+                    machine._copy_files(private / name)
+                store_logs(private, found=found)
+                for name in env.machines:
+                    remove_secret_files(private / name, found)
+                    shutil.move(private / name, private / "nodes" / name / "home")
+                shutil.copytree(private / "nodes", fresh, symlinks=True, copy_function=_copy_sparse)
+            (fresh / _STACKS).write_text(found.hide(masked(_text(self.nodes))))
             shutil.rmtree(folder, ignore_errors=True)
             fresh.rename(folder)
         except OSError as error:
             shutil.rmtree(fresh, ignore_errors=True)
             raise MachineError(f"{folder}: cannot save the nodes' files: {error}") from error
+
+
+def _copy_sparse(source: str, target: str) -> None:
+    """Copy a file without filling its holes: a database reserves far more than it uses."""
+    if not os.path.isfile(source):  # a socket or a pipe
+        return
+    with open(source, "rb") as content, open(target, "wb") as copy:
+        while block := content.read(1 << 16):
+            if block.strip(b"\0"):
+                copy.write(block)
+            else:
+                copy.seek(len(block), os.SEEK_CUR)
+        copy.truncate()
+    shutil.copymode(source, target)
 
 
 def _text(nodes: list[Inspection], *, is_brief: bool = False) -> str:

@@ -48,7 +48,7 @@ TOKEN: Final = re.compile(
     r"|AKIA[A-Z0-9]{16}|eyJ[\w-]{8,}\.eyJ[\w-]{8,}\.[\w-]+)"
 )
 """The tokens of some well-known services, and JSON Web Tokens."""
-_PARAMETER: Final = re.compile(r"""([\w.-]+)=([^\s&;"']+)""")
+PARAMETER: Final = re.compile(r"""([\w.-]+)=([^\s&;"']+)""")
 _SCHEME: Final = re.compile(r"(?:Bearer|Basic|Token) +(\S+)")
 
 
@@ -99,7 +99,7 @@ def credentials_in(name: str, value: str) -> Iterator[str]:
     yield from passwords
     yield from map(unquote, passwords)
     yield from TOKEN.findall(value)
-    yield from (its for key, its in _PARAMETER.findall(value) if is_secret_name(key))
+    yield from (its for key, its in PARAMETER.findall(value) if is_secret_name(key))
     if scheme := _SCHEME.fullmatch(value):
         yield scheme[1]
     elif is_secret_name(name) and value.strip() and not passwords:

@@ -51,6 +51,15 @@ def is_secret(file: Path, top: Path | None = None) -> bool:
     return False
 
 
+def is_secret_code(file: Path, top: Path) -> bool:
+    """Whether a Python file is named like a file of credentials, or is in such a folder of `top`.
+
+    A run does not store it. Unlike other secret files, it is sent wherever its test has to run.
+    """
+    inside = file.relative_to(top) if file.is_relative_to(top) else PurePath(file.name)
+    return has_secret_name(inside.with_suffix(""))
+
+
 def is_private(path: Path) -> bool:
     """Whether a file or folder is hidden or secret."""
     return path.name.startswith(".") or is_secret(path)

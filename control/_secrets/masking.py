@@ -8,15 +8,12 @@ Context is only a guess, so it never hides what a test sends: those values must 
 the test is shrunk. Checkers see no labels at all; see `store/_files/originals.py`.
 """
 
-import json
-import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from functools import cache, lru_cache
+from functools import cache, lru_cache, partial
 from typing import IO, Any, Final
-from urllib.parse import quote
 
-from labrys.control._secrets import compressed
+from labrys.control._secrets import compressed, spellings
 from labrys.control._secrets.credentials import (
     TOKEN,
     URL_PASSWORD,
@@ -25,6 +22,7 @@ from labrys.control._secrets.credentials import (
     is_wordlike,
     logins_with_common_password,
 )
+from labrys.control._secrets.found import Found
 
 MARK: Final = "[masked:"
 LABEL: Final = re.compile(r"\[masked:([^\]\s]+)\]")
@@ -70,9 +68,9 @@ _HEAD_CHARS: Final = 6
 _LONG_HEAD_CHARS: Final = 16
 """How much of it is masked whatever follows."""
 _SHAPE_BYTES_MAX: Final = 500
-_NEEDS_QUOTING: Final = re.compile(r"[^\w@%+=:,./\n-]", re.ASCII)
-_QUOTED_SIGNS: Final = r"(?:&#?\w{2,6};|\\u[0-9a-f]{4}|%[0-9A-F]{2}|[^A-Za-z0-9\n]){1,400}?"
-"""What punctuation can become in a shell, SQL, JSON, XML or a URL, however often it is quoted."""
+_PIECE_BYTES: Final = 1 << 20
+_OVERLAP_BYTES: Final = 16 << 10
+_IN_BASE64: Final = f"{MARK}base64]"
 
 _labels: dict[str, str] = {}
 """By each spelling of a known credential."""
@@ -100,7 +98,7 @@ def learn_value(name: str, value: str) -> None:
         return
     known = _visible if is_public(value) else _labels
     name = re.sub(r"[^\w.-]", "_", name)
-    for spelling in _spellings(value):
+    for spelling in spellings.exact(value):
         if not is_known(spelling):
             taken = {*_labels.values(), *_visible.values()}
             suffixes = ("", *(f"#{number}" for number in range(2, len(taken) + 2)))
@@ -127,7 +125,7 @@ def is_public(value: str) -> bool:
 def labels_in(text: str) -> dict[str, str]:
     """Return the known credentials of a text with their labels, for another process to `adopt`."""
     found = (value for value in [*_labels] if value in text)
-    return {each: _labels[each] for value in found for each in _spellings(value) if each in _labels}
+    return {it: _labels[it] for value in found for it in spellings.exact(value) if it in _labels}
 
 
 def adopt(labels: Mapping[str, str]) -> None:
@@ -145,27 +143,37 @@ def is_known(value: str) -> bool:
     return value in _labels or value in _visible
 
 
-def has_known(content: str | bytes) -> bool:
-    """Whether a text or a file contains a known credential."""
-    if isinstance(content, bytes):
-        return any(os.fsencode(value) in content for value in [*_labels])
-    return any(value in content for value in [*_labels])
+def known_values() -> dict[str, str]:
+    """Return the labels of all known credentials, by each of their exact spellings."""
+    return _labels.copy()
 
 
-def hides_known(name: str, file: IO[bytes]) -> bool:
-    """Whether a compressed file contains a known credential, or may and cannot be unpacked."""
-    if not _labels or not (format_ := compressed.format_of(name, file.read(compressed.HEAD_BYTES))):
-        return False
+def has_known(text: str) -> bool:
+    """Whether a text contains a known credential in one of its exact spellings."""
+    return any(value in text for value in [*_labels])
+
+
+def is_revealing(name: str, file: IO[bytes], found: Found | None = None) -> bool:
+    """Whether a file has anything that would be masked in a log, or may and cannot be unpacked."""
+    found = found or Found()
+    format_ = compressed.format_of(name, file.read(compressed.HEAD_BYTES))
     file.seek(0)
-    overlap, before = 4 * max(map(len, [*_labels])), b""
+    plain = iter(partial(file.read, _PIECE_BYTES), b"")
+    masker, before = Masker(sent=found.sent.copy()), b""
     try:
-        for piece in compressed.unpacked(file, format_):
-            if has_known(before + piece):
+        for piece in compressed.unpacked(file, format_) if format_ else plain:
+            text = (before + piece).decode(errors="surrogateescape")
+            if has_known(text) or found.is_in(text):
                 return True
-            before = (before + piece)[-overlap:]
+            if may_change(text):
+                if without_known(text) != text:
+                    return True
+                masker.value(text)
+            before = (before + piece)[-_OVERLAP_BYTES:]
     except (EOFError, compressed.UnreadableError):
-        return True
-    return False
+        return bool(_labels or found.labels)
+    # In binary data, other bytes may follow a value that the test has sent.
+    return any(not it.startswith((*found.sent.copy(),)) for it in masker.guessed())
 
 
 def with_labels(text: str) -> str:
@@ -177,8 +185,8 @@ def with_labels(text: str) -> str:
 
 def without_known(text: str) -> str:
     """Return a message without the known credentials, which it may have cut short."""
-    for sign, pattern, label in _requoted():
-        for found in {*pattern.findall(text)} if sign in text else ():
+    for pattern, label in _rewritten_in(text):
+        for found in {*pattern.findall(text)}:
             if not any(found in value and value in text for value in [*_labels]):
                 text = text.replace(found, label)
     # Many URLs begin alike.
@@ -187,7 +195,9 @@ def without_known(text: str) -> str:
 
 def quoted_in(text: str, labels: Mapping[str, str]) -> dict[str, str]:
     """Return those values, with their labels, whose beginnings appear in JSON text."""
-    heads = {head for head in {value[:_HEAD_CHARS] for value in labels} if _in_json(head) in text}
+    heads = {
+        it for it in {value[:_HEAD_CHARS] for value in labels} if spellings.in_json(it) in text
+    }
     return {value: label for value, label in labels.items() if value[:_HEAD_CHARS] in heads}
 
 
@@ -215,7 +225,7 @@ def may_have_credential(text: str) -> bool:
     return _has_sign(text) or _has_known_sign(text)
 
 
-def line_may_have_credential(line: bytes) -> bool:
+def _line_may_have_credential(line: bytes) -> bool:
     """The same for a line of a history. These differ mostly in digits, which no sign has."""
     if len(line) > _SHAPE_BYTES_MAX:
         return may_have_credential(line.decode(errors="replace"))
@@ -254,20 +264,40 @@ def masked_json(encoded: bytes, sent: Iterable[str] = ()) -> Any:
 class Masker:
     """Masks one file or stream, in which a credential has the same number throughout."""
 
-    def __init__(self, first_number: int = 1, sent: Iterable[str] = ()) -> None:
-        """`sent` has strings that are known to be the test's own data."""
-        self._first_number = first_number
+    def __init__(
+        self, first_number: int = 1, sent: Iterable[str] = (), found: Found | None = None
+    ) -> None:
+        """`sent` has strings that are known to be the test's own data.
+
+        The maskers of a run share `found`. Each adds the values that a context gives away, and
+        masks all of them wherever they appear.
+        """
+        self.found = found or Found()
+        self._is_adding = found is not None
+        self._next_number = first_number
         self._numbered: dict[str, str] = {}
         self._sent = {*sent}
         for text in [*self._sent]:
             self.sent(text)
 
+    def may_change(self, text: str) -> bool:
+        """Whether masking could change a text. This is much faster than masking it."""
+        return may_have_credential(text) or bool(self.found.candidates(text))
+
+    def may_change_line(self, line: bytes) -> bool:
+        """The same for a line of a history."""
+        if self.found.labels and self.found.candidates(line.decode(errors="replace")):
+            return True
+        return _line_may_have_credential(line)
+
     def text(self, text: str) -> str:
         """Mask a message, in which a credential may have been cut short."""
-        return self.value(without_known(text)) if may_have_credential(text) else text
+        return self.value(without_known(text)) if self.may_change(text) else text
 
     def lines(self, text: str) -> str:
         """Mask a part of a log, in which every line keeps its number."""
+        if not may_change(text):
+            return self.found.hide(text, self._label)
         result = self.text(text)
         if result.count("\n") == text.count("\n"):
             return result
@@ -282,14 +312,30 @@ class Masker:
         What merely looks like a credential is test data, and stays visible from now on.
         """
         finder = Masker()
-        finder._sent = self._sent
+        finder._sent, finder.found = self._sent, self.found
         while finder.value(text) != (visible := with_labels(text)):
             self._sent.update(finder._numbered)  # the next pattern may then match more
+            for value in finder._numbered if self._is_adding else ():
+                for part in (value, *_parts_of(value)):
+                    self.found.keep_visible(part)
         return visible
+
+    def blanked(self, data: bytes) -> bytes:
+        """Mask data whose length must not change, with asterisks."""
+        text = data.decode(errors="surrogateescape")
+        if not may_change(text) and not self.found.candidates(text):
+            return data
+        finder = Masker(found=self.found)
+        finder.value(text)
+        for value in sorted({*labels_in(text), *finder._numbered}, key=len, reverse=True):
+            encoded = value.encode(errors="surrogateescape")
+            data = data.replace(encoded, b"*" * len(encoded))
+        return data
 
     def sent_later(self) -> dict[str, str]:
         """Return the labels of the values that were masked before the test sent them."""
-        return {value: label for value, label in self._numbered.items() if value in self._sent}
+        sent = self._sent | self.found.sent
+        return {value: label for value, label in self._numbered.items() if value in sent}
 
     def guessed(self) -> dict[str, str]:
         """Return the labels of the values that only their context has given away, as far as they
@@ -297,18 +343,17 @@ class Masker:
         return {
             part: label
             for value, label in self._numbered.items()
-            for part in re.split(r"\s+|\\n", value)  # a private key is quoted line by line
-            if value not in self._sent and is_distinctive(part) and not is_wordlike(part)
+            for part in _parts_of(value)
+            if value not in self._sent
         }
 
     def value(self, text: str) -> str:
         """Mask a string in a way that `restored` can undo."""
         if not may_have_credential(text):
-            return text
+            return self.found.hide(text, self._label)
         text = with_labels(text)
-        for sign, pattern, _ in _requoted():
-            if sign in text:
-                text = pattern.sub(lambda found: self._label(found[0]), text)
+        for pattern, _ in _rewritten_in(text):
+            text = pattern.sub(lambda found: self._label(found[0]), text)
         lower = text.lower()
         if any(sign in lower for sign in _TOKEN_SIGNS):
             text = TOKEN.sub(lambda found: self._label(found[0]), text)
@@ -317,7 +362,7 @@ class Masker:
         for signs, pattern in _BY_CONTEXT.items():
             if any(sign in lower for sign in signs):
                 text = pattern.sub(self._second_group_if_distinctive, text)
-        return text
+        return self.found.hide(text, self._label)
 
     def restored(self, data: Any) -> Any:
         """Return JSON data with the credentials in place of their labels, if they are known."""
@@ -331,8 +376,19 @@ class Masker:
     def _label(self, value: str) -> str:
         if value in self._sent:
             return value
-        number = self._first_number + len(self._numbered)
-        return self._numbered.setdefault(value, f"{MARK}{number}]")
+        if value not in self._numbered:
+            self._numbered[value] = label = self.found.labels.get(value) or self._new_label()
+            for part in _parts_of(value) if self._is_adding else ():
+                self.found.add(part, label if part == value else self._new_label())
+        return self._numbered[value]
+
+    def _new_label(self) -> str:
+        while (label := f"{MARK}{self._next_number}]") in self.found.taken:
+            self._next_number += 1
+        self._next_number += 1
+        if self._is_adding:
+            self.found.taken.add(label)
+        return label
 
     def _second_group(self, found: re.Match[str]) -> str:
         return found[0] if _PLACEHOLDER.fullmatch(found[2]) else found[1] + self._label(found[2])
@@ -365,11 +421,10 @@ def _has_known_sign(text: str) -> bool:
     return any(map(text.__contains__, _known_signs()))
 
 
-def _spellings(value: str) -> Iterator[str]:
-    """Yield a value as it is, as Python and JSON write it, and as it is in a URL."""
-    yield from (value, repr(value)[1:-1], json.dumps(value)[1:-1])
-    yield _in_json(value)
-    yield quote(value, safe="", errors="surrogateescape")
+def _parts_of(value: str) -> list[str]:
+    """Return the parts of a guessed credential that cannot appear elsewhere by chance."""
+    parts = re.split(r"\s+|\\n", value)  # a private key is quoted line by line
+    return [part for part in parts if is_distinctive(part) and not is_wordlike(part)]
 
 
 @cache
@@ -381,32 +436,34 @@ def _known() -> re.Pattern[str]:
 
 
 @cache
-def _requoted() -> list[tuple[str, re.Pattern[str], str]]:
-    """Return the longest word, pattern and label of each credential that quoting can rewrite."""
-    found = []
-    for value, label in [*_labels.items()]:
-        words = re.findall("[A-Za-z0-9]+", value)
-        if _NEEDS_QUOTING.search(value) and is_distinctive("".join(words)):
-            pattern = re.compile(_QUOTED_SIGNS.join(words))
-            if not any(map(pattern.search, [label, *_public])):
-                found.append((max(words, key=len), pattern, label))
-    return found
+def _rewritten() -> list[tuple[spellings.Rewritten, str]]:
+    """Return the further forms of the known credentials, each with its label."""
+    return [
+        (each, _IN_BASE64 if each.is_base64 else label)
+        for value, label in [*_labels.items()]
+        for each in spellings.rewritten(value)
+    ]
+
+
+def _rewritten_in(text: str) -> Iterator[tuple[re.Pattern[str], str]]:
+    """Yield the pattern and the label of each of those forms that a text may have."""
+    for each, label in _rewritten():
+        if each.sign in text:
+            pattern = re.compile(each.pattern)
+            if not any(each.sign in it and pattern.search(it) for it in [label, *_public]):
+                yield pattern, label
 
 
 @cache
 def _known_signs() -> set[str]:
     """Return strings of which every text with a known credential has at least one."""
     heads = (value if "://" in value else value[:_HEAD_CHARS] for value in [*_labels])
-    return {*heads, *(sign for sign, _, _ in _requoted())}
+    return {*heads, *(each.sign for each, _ in _rewritten())}
 
 
 def _forget_patterns() -> None:
-    for each in (_known, _requoted, _known_signs):
+    for each in (_known, _rewritten, _known_signs):
         each.cache_clear()
-
-
-def _in_json(text: str) -> str:
-    return json.dumps(text, ensure_ascii=False)[1:-1]
 
 
 def _is_in_label(text: str, at: int) -> bool:

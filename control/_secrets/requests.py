@@ -5,12 +5,9 @@ value is masked whose header, field or flag is named like a credential. The test
 stays visible, because the reader has to send it again.
 """
 
-import base64
 import re
 from collections.abc import Collection, Iterator, Sequence
-from contextlib import suppress
 from typing import Final
-from urllib.parse import unquote_plus
 
 from labrys.control._secrets import masking
 from labrys.control._secrets.credentials import (
@@ -21,6 +18,7 @@ from labrys.control._secrets.credentials import (
     is_wordlike,
     random_parts,
 )
+from labrys.control._secrets.found import Found
 
 _FIRST_NUMBER: Final = 101
 """The lower numbers stand for other values in the history and the logs."""
@@ -42,6 +40,7 @@ _UNQUOTED: Final = (
 )
 """Each matches a name and its value: in JSON, a form, a script, SQL or a Redis command."""
 _NO_SECRET: Final = re.compile(r"(?i)true|false|yes|no|on|off|none|null|\d{1,3}|\$\{?[A-Z_]+\}?")
+_SIGN: Final = re.compile(rb"auth|cookie|token|secret|pass|session|credential|[_-]key|apikey")
 _COUNT: Final = re.compile(r"(?i)[_-]per[_-]key$")
 _SCHEME: Final = re.compile(r"(?i)(?:bearer|basic|token|digest) +")
 _OF_LOGIN: Final = re.compile(r"(?i)auth|session|cookie|pass|pw|dsn|token|secret|credential")
@@ -55,16 +54,19 @@ _OF_DATA: Final = re.compile(
 class Secrets:
     """Gives a value the same label everywhere, once it has been seen under a secret name."""
 
-    def __init__(self, sent: Collection[str] = ()) -> None:
-        """`sent` has the keys and arguments of the test's operations."""
+    def __init__(self, sent: Collection[str] = (), found: Found | None = None) -> None:
+        """`sent` has the keys and arguments of the test's operations.
+
+        A value that the run has `found` keeps its label.
+        """
+        self._found = found or Found()
         self._sent = sent
-        self._masker = masking.Masker(_FIRST_NUMBER, sent)
+        self._masker = masking.Masker(_FIRST_NUMBER + len(self._found.taken), sent)
         self._labels: dict[str, str] = {}
 
     def text(self, text: str, *, is_payload: bool = False) -> str:
         """Mask a script, or the payload of a request or response, which is mostly plain data."""
-        text = re.sub(r"[^\s&=?/]+", _without_encoded, masking.without_known(text))
-        text = re.sub(r"[A-Za-z0-9+/]{8,}={0,2}", _without_base64, text)
+        text = self._found.hide(masking.without_known(text))
         return self._by_name(text, _QUOTED + _UNQUOTED, is_payload=is_payload)
 
     def payload(self, text: str) -> str:
@@ -112,9 +114,11 @@ class Secrets:
         if masking.LABEL.fullmatch(known := masking.without_known(value)) or value in self._sent:
             return known
         name = re.sub(r"[^\w.-]", "_", name.lower().strip("-"))
-        if f"{masking.MARK}{name}]" in self._labels.values():
-            name += f"-{len(self._labels) + 1}"
-        return self._labels.setdefault(value, f"{masking.MARK}{name}]")
+        label, number = f"{masking.MARK}{name}]", max(len(self._labels), len(self._found.taken))
+        others = {*self._labels.values(), *masking.known_values().values()}
+        while label in others or label in self._found.taken:
+            label = f"{masking.MARK}{name}-{(number := number + 1)}]"
+        return self._labels.setdefault(value, self._found.labels.get(value, label))
 
     def _by_name(self, text: str, patterns: Sequence[str], *, is_payload: bool) -> str:
         def if_secret(found: re.Match[str]) -> str:
@@ -145,15 +149,25 @@ def _is_secret(name: str, value: str) -> bool:
     return is_secret_name(name) and not is_setting(name, value)
 
 
-def _without_base64(found: re.Match[str]) -> str:
-    with suppress(ValueError):
-        if masking.has_known(base64.b64decode(f"{found[0]}==")):
-            return f"{masking.MARK}base64]"
-    return found[0]
+def watch(data: bytes, found: Found) -> None:
+    """Add the generated credentials in a request or a response to those that a run has found."""
+    if not _SIGN.search(data.lower()):
+        return
+    for line in data.decode(errors="replace").splitlines():
+        name, is_header, value = re.sub(r"(?i)^set-(cookie: [^;]*).*", r"\1", line).partition(": ")
+        is_old = value.rpartition(" ")[2].rpartition("=")[2] in found.labels and " " not in name
+        if not is_old and _SIGN.search(line.lower().encode()) and random_parts(line):
+            secrets = Secrets(found=found)
+            if is_header and re.fullmatch(r"[\w-]+", name):
+                secrets.header(name, value)
+            else:
+                secrets.payload(line)
+            found.update({v: it for v, it in secrets.found().items() if random_parts(v)})
 
 
-def _without_encoded(found: re.Match[str]) -> str:
-    """Mask a known credential in any URL encoding."""
-    decoded = unquote_plus(found[0])
-    is_hidden = decoded != found[0] and masking.has_known(decoded)
-    return masking.with_labels(decoded) if is_hidden else found[0]
+def watch_action(words: Sequence[str], found: Found, *, is_command: bool) -> None:
+    """Do the same for a command or a script, whose credentials the system may have made up."""
+    if _SIGN.search(" ".join(words).lower().encode(errors="replace")):
+        secrets = Secrets(found=found)
+        list(secrets.command(words) if is_command else map(secrets.text, words))
+        found.update({v: it for v, it in secrets.found().items() if random_parts(v)})

@@ -5,31 +5,37 @@ import re
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from functools import cache
+from importlib.util import source_from_cache
 from pathlib import Path
 from typing import Final
 
 from labrys.control._secrets import env_file, masking, variables
-from labrys.control._secrets.files import has_secret_name, is_private_key
+from labrys.control._secrets.code import UNSURE, credentials_of
+from labrys.control._secrets.credentials import credentials_in, random_parts
+from labrys.control._secrets.files import has_secret_name, is_private_key, is_secret_code
 
 _BYTES_MAX: Final = 64 << 10
+_CODE_BYTES_MAX: Final = 4 << 20
 _FILES_MAX: Final = 2000
 """How many files of a mounted folder are looked at, those near its top first."""
 _SKIPPED: Final = frozenset({".git", ".venv", "node_modules", "site-packages", "runs"})
 _DATA: Final = frozenset(
     {".cfg", ".conf", ".csv", ".ini", ".json", ".properties", ".toml", ".txt", ".yaml", ".yml"}
 )
-_ENV_FILES: Final = (".env", ".env[._-]*", ".envrc", "*.env")
 _JSON_FIELD: Final = re.compile(r'"([\w.-]+)"\s*:\s*"([^"\\]+)"')
 _KEY_LINE: Final = re.compile(r"[A-Za-z0-9+/=]{20,}")
 
 
 def learn_environment(*folders: Path) -> None:
-    """Learn the environment variables, and the `.env` files here and in these folders."""
+    """Learn the environment variables, and the `.env` files here and in these folders.
+
+    Raises UsageError for such a file that is not valid text.
+    """
     with suppress(OSError):  # the current directory was removed
         masking.keep_visible(os.getcwd())
     masking.learn(os.environ)
     variables.watch_lookups()
-    for pattern in _ENV_FILES:  # `.env` comes first, so its labels get no suffix.
+    for pattern in env_file.NAMES:  # `.env` comes first, so its labels get no suffix.
         for folder in dict.fromkeys((Path(), *folders)):
             with suppress(OSError):  # it is another user's
                 for file in sorted(folder.glob(pattern)):
@@ -37,13 +43,22 @@ def learn_environment(*folders: Path) -> None:
 
 
 def learn_own_code(code: Sequence[Path], read: Iterable[str]) -> None:
-    """Learn what a test's Python files have `read` when they were loaded, but not their own text.
+    """Learn the credentials in a test's Python files, and in what they `read` while loading.
 
-    A run stores that text anyway, and the test needs its values on every machine.
+    The rest of their text stays visible, because the test needs its values on every machine.
     """
-    for file in code:
-        masking.keep_visible(_content(file).decode(errors="replace"))
     files = [file for file in map(Path, sorted(read)) if "site-packages" not in file.parts]
+    imported = [_source_of(file) for file in files if file.suffix in (".py", ".pyc")]
+    tops = {file.parent for file in code}
+    for file in (*code, *(file for file in imported if not tops.isdisjoint(file.parents))):
+        learn_code(file, is_private=file not in code and is_secret_code(file, file.parent))
+    given = [it for name in os.environ for it in credentials_in(name, os.environ[name])]
+    for file in code:
+        text = _content(file).decode(errors="replace")
+        written = (value for _, value in credentials_of(_content(file, _CODE_BYTES_MAX)))
+        for value in (*written, *(it for it in given if it in text and random_parts(it))):
+            text = text.replace(value, "\0")
+        masking.keep_visible(text)
     learn_files(files)
     variables.learn_named(files=[*code, *files])
     for file in (file for file in files if file.suffix in _DATA):
@@ -51,6 +66,22 @@ def learn_own_code(code: Sequence[Path], read: Iterable[str]) -> None:
         finder.value(_content(file).decode(errors="replace"))
         for value in finder.guessed():
             masking.learn_value(file.name, value)
+
+
+def learn_code(file: Path, *, is_private: bool = False) -> None:
+    """Learn the credentials in a Python file, and the variables that it names."""
+    for name, value in credentials_of(_content(file, _CODE_BYTES_MAX), is_private=is_private):
+        if name != UNSURE or is_private:
+            masking.learn_value(name, value)
+    variables.learn_named(files=[file])
+
+
+def stored_form(source: bytes) -> bytes:
+    """Return a Python file as a run stores it, without credentials."""
+    text = masking.without_known(source.decode(errors="surrogateescape"))
+    for name, value in credentials_of(source):  # Some are not masked elsewhere.
+        text = text.replace(value, f"{masking.MARK}{name}]")
+    return text.encode(errors="surrogateescape")
 
 
 def learn_files(files: Iterable[str | Path]) -> None:
@@ -92,9 +123,15 @@ def _learn_variables(file: Path) -> None:
         masking.learn({name: value})
 
 
-def _content(file: Path) -> bytes:
+def _source_of(file: Path) -> Path:
+    with suppress(ValueError):
+        return Path(source_from_cache(str(file)))
+    return file
+
+
+def _content(file: Path, bytes_max: int = _BYTES_MAX) -> bytes:
     """Return the content of a small file; nothing if it is large or cannot be read."""
     with suppress(OSError):
-        if file.is_file() and file.stat().st_size <= _BYTES_MAX:
+        if file.is_file() and file.stat().st_size <= bytes_max:
             return file.read_bytes()
     return b""

@@ -48,6 +48,8 @@ class Traffic:
         self.of_preload: list[Exchange] = []
         self.probed: set[str] = set()
         """The nodes whose health is being checked during the set-up."""
+        self.on_data: Callable[[bytes], None] = lambda data: None
+        """Gets all that is sent or received, before the client sees it."""
         self._exchanges: deque[Exchange] = deque()
         self._clock_ns = clock_ns
         self._lock = threading.RLock()  # A finalizer may send while its thread is in here.
@@ -93,6 +95,7 @@ class Traffic:
             return [*self._exchanges]
 
     def _admitted(self, exchange: Exchange, data: bytes) -> bytes:
+        self.on_data(data)
         self._size_bytes += len(data) if exchange.is_kept else 0
         while self._size_bytes > _BYTES_MAX and self._exchanges:
             old = self._exchanges.popleft()

@@ -242,8 +242,7 @@ _OPTIONS: Final = (
         "--capture-packets",
         is_flag=True,
         default=None,
-        help="Store the IP packets of each real node in a file that Wireshark opens. Credentials "
-        "in these files are not masked.",
+        help="Store the IP packets of each real node in a file that Wireshark opens.",
     ),
     click.option(
         "--regression",

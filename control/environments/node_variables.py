@@ -13,7 +13,7 @@ from labrys.control._secrets import variables
 from labrys.control._secrets.credentials import is_secret_name
 
 _OF_ANY_PROGRAM: Final = re.compile(
-    r"HOME|USER|LOGNAME|TMPDIR|TZ|LANG|LANGUAGE|LC_[A-Z]+|LOCALE_ARCHIVE|XDG_[A-Z]+_HOME"
+    r"HOME|USER|LOGNAME|TMPDIR|TZ|LANG|LANGUAGE|LC_\w+|LOCALE_ARCHIVE|XDG_[A-Z]+_HOME"
     r"|(LD_LIBRARY_|NODE_|GEM_|CLASS|GO)?PATH|NIX_LD(_LIBRARY_PATH)?|XTABLES_LIBDIR"
     r"|PYTHON[A-Z]+|VIRTUAL_ENV|CONDA_PREFIX|(JAVA|GEM|CARGO|RUSTUP)_HOME|(GO|DOTNET_|PYENV_)ROOT"
     r"|RUBYLIB|PERL5LIB"

@@ -8,6 +8,7 @@ from pathlib import Path
 from unittest.mock import MagicMock
 
 import pytest
+import yaml
 
 from labrys.control._host import relaunched
 from labrys.control._relaunch import packages, project
@@ -123,6 +124,19 @@ def test_only_the_variables_that_the_files_of_a_test_mention_are_passed(tmp_path
     monkeypatch.chdir(tmp_path)
     words = project.mentioned(["suite", "nightly.yaml"], {}, tmp_path)
     assert project.variables(words) == ["NO_COLOR", "OF_COMPOSE", "OF_HELPER"]
+
+
+@pytest.mark.parametrize("name", ["my store.py", "a b/café (2).py", "it's [1].py", "bin/node"])
+@pytest.mark.parametrize("by", ["word", "flag", "absolute", "spec"])
+def test_the_variables_of_a_file_are_found_whatever_it_is_called(name, by, tmp_path, monkeypatch):
+    (file := tmp_path / name).parent.mkdir(exist_ok=True)
+    file.write_text("os.environ['OF_STORE']")
+    (tmp_path / "other store.py").write_text("os.environ['OF_OTHERS']")
+    (tmp_path / "a spec.yaml").write_text(yaml.safe_dump({"system": str(file)}, width=10))
+    monkeypatch.chdir(tmp_path)
+    word = {"word": name, "flag": f"--system=./{name}:Db", "absolute": str(file)}.get(by)
+    found = project.mentioned(["test", word or "a spec.yaml"], {}, tmp_path)
+    assert found & {"OF_STORE", "OF_OTHERS"} == {"OF_STORE"}
 
 
 def test_the_project_is_the_repository_and_no_path_may_leave_it(tmp_path, monkeypatch):

@@ -233,7 +233,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
                 f"some faults may not have reached this node: {self._not_followed[node]}"
             )
         if node == self._nodes[0] and node in self._containers:
-            self._others.save_logs(self._run_dir / "services")
+            self._others.save_logs(into.parent.with_name("services"))
             with self._asked(node, "inspecting the other services"):
                 _jobs.assert_no_jobs(self._undecided)
 

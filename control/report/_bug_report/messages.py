@@ -8,7 +8,8 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Final
 
-from labrys.control._secrets.masking import hides_known
+from labrys.control._secrets.compressed import format_of
+from labrys.control._secrets.masking import is_revealing
 from labrys.control._secrets.requests import Secrets
 from labrys.control._transcript.traffic import MESSAGE_BYTES_MAX, Exchange
 from labrys.control.report._diagram import postgres, resp
@@ -48,7 +49,7 @@ def request_of(exchange: Exchange, secrets: Secrets) -> Request | None:
             continue
         if not is_default and name.lower() not in _LEFT_TO_CURL:
             headers.append((name, secrets.header(name, value)))
-    is_withheld = hides_known("", io.BytesIO(body))
+    is_withheld = bool(format_of("", body)) and is_revealing("", io.BytesIO(body))
     masked = "" if is_withheld else secrets.payload(body.decode(errors="surrogateescape"))
     response, server = _http_response(exchange.response)
     return Request(

@@ -22,6 +22,7 @@ from labrys.control.report._bug_report.selection import (
     select,
     sent_by,
 )
+from labrys.control.store._files import originals
 from labrys.control.store._files.transcript import TRANSCRIPT, Action, Request, Transcript
 from labrys.control.store.run_directory import write_atomically
 from labrys.control.store.run_files import RunFiles, read_run
@@ -32,10 +33,10 @@ _REQUESTS_MAX: Final = 50
 """The limit for one operation, which may poll, and for the set-up."""
 
 
-def write_transcript(run_dir: Path, notes: Transcript, traffic: Traffic) -> dict[str, str]:
+def write_transcript(run_dir: Path, notes: Transcript, traffic: Traffic) -> None:
     """Add the requests to the `notes` of a run that has been judged, and write the file.
 
-    Returns the labels of the values that only the transcript has shown to be credentials.
+    The values that only the transcript shows to be credentials count as found by the run.
     """
     exchanges = traffic.exchanges()
     run = RunFiles(run_dir)
@@ -44,7 +45,10 @@ def write_transcript(run_dir: Path, notes: Transcript, traffic: Traffic) -> dict
         run = replace(run, ops=events_of(run.ops)._recent(exchanges[0].sent_ns))
     wanted, sent = _of_findings(run, notes, exchanges)
     wanted = {call: without_probes(its, traffic.of_set_up) for call, its in wanted.items()}
-    secrets, set_up = Secrets(sent), needed_for_set_up(traffic.of_set_up)
+    secrets, set_up = (
+        Secrets(sent, found := originals.found(run_dir)),
+        needed_for_set_up(traffic.of_set_up),
+    )
     answered = chain(traffic.of_set_up, *wanted.values(), exchanges[-1:])
     announced = [*dict.fromkeys(chain.from_iterable(map(announced_versions, answered)))]
     wrong_reads = dict(_wrong_reads(run, exchanges))
@@ -65,9 +69,9 @@ def write_transcript(run_dir: Path, notes: Transcript, traffic: Traffic) -> dict
         )
 
     masked()  # A token may appear in a response before a header shows that it is a secret.
+    found.update(secrets.found())
     content = masked_json(msgspec.json.encode(masked()), sent)
     write_atomically(run_dir / TRANSCRIPT, msgspec.json.encode(content))
-    return secrets.found()
 
 
 def _of_findings(

@@ -7,7 +7,7 @@ operations and injects the faults in between.
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
-from functools import partial
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any, cast
 
 import msgspec
@@ -15,6 +15,7 @@ import msgspec
 from labrys.checkers.run._preload import Preloaded
 from labrys.control._messaging.first_requests import send_first_requests
 from labrys.control._own_errors.watch import ErrorWatch
+from labrys.control._secrets.masking import Masker
 from labrys.control.clients.guarded import assert_has
 from labrys.control.environments.base import on_nodes, side_by_side
 from labrys.control.environments.node_variables import installing
@@ -41,11 +42,14 @@ from labrys.control.spec._project.secret_options import with_secrets
 from labrys.control.spec._scenario import lead_in, set_up
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, stream
-from labrys.control.store._files.masked import mask_logs
+from labrys.control.store import dead_runs
+from labrys.control.store._files import originals
+from labrys.control.store._files.masked_logs import Mirror, store_logs
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems._roles.stack import Stack
 from labrys.control.systems.own_file import _unused_command, place_of
 from labrys.control.systems.process_system import Access, ProcessSystem
+from labrys.control.temporary import remove_left_folders
 from labrys.workloads.client import UnavailableError
 from labrys.workloads.register import Values
 
@@ -93,7 +97,9 @@ class Deployment:
         self.crashes = CrashWatch(stage, directory, self._log_files.local_copies, self._tell)
         self._capture = PacketCapture(scenario.backend, stage.system, self._tell)
         self._resources = ResourceWatch(stage, directory.path, lambda: self._ledger._active)
-        self.transcriber = Transcriber(stage, scenario.spec)
+        self.transcriber = Transcriber(stage, scenario.spec, directory.path)
+        self._mirror = Mirror(directory.path, self._note_credentials)
+        self._credentials: dead_runs.Credentials | None = None
         self._is_harmed_by_text = False
         self._has_booted = False
         self._began_at = time.time()
@@ -121,6 +127,7 @@ class Deployment:
         self._ledger.close()
         scenario.accepted = self.scenario.accepted
         self.leaders.move_to(directory.path)
+        self.transcriber.move_to(directory.path)
         self._prepare_faults(scenario, directory)
         self.supervisor.follow(self.nemesis)
         self._connect(give_up, remark)
@@ -130,7 +137,13 @@ class Deployment:
         stage, seed = self.stage, scenario.spec.seed
         assert seed is not None, "only a resolved spec can be run"
         self.scenario, self._directory = scenario, directory
-        self._ledger = Ledger(directory.ledger, stage.clock_ns, is_durable=stage.is_real)
+        self._ledger = Ledger(
+            directory.ledger,
+            stage.clock_ns,
+            is_durable=stage.is_real,
+            masker=Masker(found=originals.found(directory.path)),
+            place_of_original=originals.new_place,
+        )
         lengths = self._log_files.lengths if stage.is_real else None
         self.nemesis = Nemesis(stage.packages, self._ledger, stream(seed, "nemesis"), lengths)
 
@@ -162,6 +175,9 @@ class Deployment:
         if unused := _unused_command(scenario.system):
             self._tell(unused)
         remove_leftovers(scenario.spec.env, self._tell)
+        _remove_left_folders(has_healed=scenario.backend.uses_docker)
+        if self.stage.is_real and not scenario.backend.shares_files:  # Its nodes outlive a kill.
+            self._credentials = dead_runs.Credentials(self._directory.path)
         env.provision()
         if self.gates is not None:
             self.gates.start()
@@ -174,7 +190,10 @@ class Deployment:
                 system.install_all()
         finally:  # The error of a script may quote a secret file.
             learn_secrets_of(system)
-        self._log_files.begin()
+        if self.stage.is_real:
+            self._note_credentials()
+            self._mirror.begin()
+        self._log_files.begin(originals.folder_of(self._directory.path))
         if scenario.spec.capture_packets:
             self._capture.begin()
         if isinstance(self.stage, RealStage):
@@ -353,8 +372,11 @@ class Deployment:
             self._capture.end()
         with step("collect logs"):
             on_nodes(env.nodes, self._collect_logs)
-        with step("store the log files"):
-            self._log_files.store(self._directory.path)
+        with step("store the logs"):
+            self._mirror.end()
+            self._log_files.complete(originals.folder_of(self._directory.path))
+        with step("store the logs"):
+            store_logs(self._directory.path)
         with step("store the packet capture"):
             self._capture.store(self._directory.path)
         if not leave_running:
@@ -363,8 +385,16 @@ class Deployment:
         with step("internal error"):
             self._own_errors.stop()
         self._ledger.close()
-        with step("mask the logs"):
-            mask_logs(self._directory.path)
+        if self._credentials is not None:
+            self._credentials.remove()
+
+    def keep_evidence(self) -> None:
+        """Store the transcript, and then the data without the values that it has revealed."""
+        try:
+            self.transcriber.write(self._directory.path)
+        finally:
+            if self.data is not None:
+                self.data.write(self._directory.path)
 
     def discard(self) -> None:
         """Remove the nodes of a deployment that no run has used."""
@@ -379,9 +409,20 @@ class Deployment:
         return f"{node} {host}:{port}"
 
     def _collect_logs(self, node: str) -> None:
-        folder = self._directory.node(node)
-        folder.mkdir(parents=True, exist_ok=True)
+        folder = RunDirectory(originals.folder_of(self._directory.path)).node(node)
+        for each in (folder, self._directory.node(node)):
+            each.mkdir(parents=True, exist_ok=True)
         self.stage.env.collect_logs(node, folder)
+
+    def _note_credentials(self) -> None:
+        if self._credentials is not None:
+            self._credentials.update()
+
+
+@cache
+def _remove_left_folders(*, has_healed: bool) -> None:
+    """Remove the unmasked files of killed runs, once in each process."""
+    remove_left_folders(spared=None if has_healed else dead_runs.PURPOSE)
 
 
 @contextmanager

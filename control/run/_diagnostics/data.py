@@ -21,6 +21,7 @@ import msgspec
 
 from labrys.control._secrets import masking
 from labrys.control._secrets.files import has_secret_name, is_private_key
+from labrys.control._secrets.found import Found
 from labrys.control.environments._backends.table import Backend
 from labrys.control.environments.base import on_nodes
 from labrys.control.environments.supervisor import Origin, supervisor_of
@@ -38,6 +39,7 @@ from labrys.control.run._diagnostics.node_files import (
 )
 from labrys.control.run._diagnostics.on_node import run_module
 from labrys.control.run._diagnostics.tested import files_read_by
+from labrys.control.store._files import originals
 from labrys.control.store._files.kept_data import DATA, NOTE, KeptData, KeptNode, LeftOut
 from labrys.control.systems._roles.stack import parts_of
 from labrys.control.systems.base import KeepsData
@@ -95,9 +97,10 @@ class DataCopies:
         if not self._copies:
             return
         folder = run_dir / DATA
+        found = originals.found(run_dir)
         given = _by_size(files_read_by(self._system))
         nodes = {
-            node: _written(_publishable(copy, given), folder / node)
+            node: _written(_publishable(copy, given, found), folder / node)
             if isinstance(copy, Copy)
             else KeptNode(problem=copy)
             for node, copy in self._copies.items()
@@ -200,14 +203,15 @@ def _by_size(files: Iterable[str]) -> dict[int, list[Path]]:
     return found
 
 
-def _publishable(copy: Copy, given: dict[int, list[Path]]) -> Copy:
+def _publishable(copy: Copy, given: dict[int, list[Path]], found: Found) -> Copy:
     """Leave out secrets, and copies of the user's files, which are `given` by their size."""
-    kept = Copy({}, [*copy.left_out])
+    masker = masking.Masker(found=found)
+    kept = Copy({}, [(masker.text(path), size, why) for path, size, why in copy.left_out])
     for path, content in copy.files.items():
-        data = content.data
-        has_credential = masking.has_known(data) or masking.hides_known(path, io.BytesIO(data))
+        data, shown = content.data, masker.text(path)
+        has_credential = shown != path or masking.is_revealing(path, io.BytesIO(data), found)
         if has_secret_name(path) or is_private_key(data) or has_credential:
-            kept.left_out.append((path, len(data), _SECRET))
+            kept.left_out.append((shown, len(data), _SECRET))
         elif data and any(_has_content(file, data) for file in given.get(len(data), ())):
             kept.left_out.append((path, len(data), UNCHANGED))
         else:

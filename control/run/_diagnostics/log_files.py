@@ -5,9 +5,7 @@ after each turn of a simulated program, and on a mirror of the files if they are
 """
 
 import os
-import shutil
 from collections.abc import Callable, Sequence
-from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
@@ -26,7 +24,6 @@ from labrys.control.store._files.log_files import folder_of
 from labrys.control.store.log_lines import LogLines
 from labrys.control.systems._roles.stack import parts_of
 from labrys.control.systems.process_system import ProcessSystem
-from labrys.control.temporary import temporary_folder
 
 _KEPT_BYTES: Final = 16 << 20
 """Of the lines before this many bytes at the end, only those that matter are stored."""
@@ -43,29 +40,25 @@ class LogFiles:
             node: part for part in parts_of(system) for node in part.nodes if part.log_files
         }
         self._followings: dict[str, list[Following]] = {}
-        self._left = ExitStack()
         self.local_copies: dict[str, Path] = {}
-        """By node: a private folder with the unmasked copies, unless they are among its logs."""
+        """By node: the folder on this machine with the copies, unless the node makes them."""
         self._gaps: dict[str, str] = {}
         """By node: why its files were not followed to their end."""
 
-    def begin(self) -> None:
-        """Begin to follow the files, without what they have already. Raises ClusterError."""
+    def begin(self, private: Path) -> None:
+        """Begin to follow the files, without what they have already. Raises ClusterError.
+
+        `private` is the run's folder for unmasked files.
+        """
         for node, part in self._parts.items():
             followings = self._followings[node] = []
             if self._backend.is_simulated:
                 followings += [Simulated(part, node)] if self._backend.runs_programs else []
             elif supervisor_of(part.env, part.process_name).origin is Origin.INSTALLED:
-                followings.append(
-                    OnNode(
-                        part,
-                        node,
-                        part.log_files,
-                        self._local(node) if self._backend.shares_files else None,
-                    )
-                )
+                followings.append(OnNode(part, node, part.log_files))
             else:
-                into = self._local(node)
+                into = self.local_copies[node] = folder_of(private, node)
+                into.mkdir(parents=True, exist_ok=True)
                 followings.append(Mirrored(self._backend, self._system, part, node, into))
                 if patterns := on_faulty_disk(part, node):
                     followings.append(BesideContainer(part, node, patterns))
@@ -84,25 +77,16 @@ class LogFiles:
             on_nodes(self._followings, self._end)
         self._followings = {}
 
-    def store(self, run_dir: Path) -> None:
-        """Store and shorten the copies, after the logs have been collected. Raises OSError."""
-        with self._left:
-            for node, local in self.local_copies.items():
-                for file in local.iterdir():
-                    (folder := folder_of(run_dir, node)).mkdir(parents=True, exist_ok=True)
-                    shutil.move(file, folder / file.name)
+    def complete(self, private: Path) -> None:
+        """Shorten the copies and note gaps, after the logs have been collected. Raises OSError."""
         for node in self._parts:
-            folder = folder_of(run_dir, node)
+            folder = folder_of(private, node)
             for file in sorted(folder.glob("*")):
                 if file.stat().st_size > _KEPT_BYTES:
                     self._shorten(node, file)
             if node in self._gaps:
                 folder.mkdir(parents=True, exist_ok=True)
                 (folder / "missing").write_text(f"{GAP}{self._gaps[node]}\n")
-
-    def _local(self, node: str) -> Path:
-        self.local_copies[node] = self._left.enter_context(temporary_folder("log-files"))
-        return self.local_copies[node]
 
     def _end(self, node: str) -> None:
         found: list[str] = []

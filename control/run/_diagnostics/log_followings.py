@@ -33,20 +33,12 @@ class Following(Protocol):
 class OnNode:
     """A process on the node, which writes the copies among that node's logs."""
 
-    def __init__(
-        self, part: ProcessSystem, node: str, patterns: Sequence[str], into: Path | None = None
-    ) -> None:
-        """`into` is another folder for the copies, if the node shares this machine's files."""
+    def __init__(self, part: ProcessSystem, node: str, patterns: Sequence[str]) -> None:
         self._env = env = part.env
         self._node = node
         self._control = f"{env.home(node)}/{process._FOLLOWER}"
         life_file = f"{process.pid_file(env, node, part.process_name)}.life"
-        words = (
-            str(into or f"{env.log_dir(node)}/{FOLDER}"),
-            life_file,
-            self._control,
-            json.dumps(MARKS),
-        )
+        words = (f"{env.log_dir(node)}/{FOLDER}", life_file, self._control, json.dumps(MARKS))
         argv = [env.python(node), "-I", "-S", "-c", source_of(node_logs, *node_logs.NEEDS), *words]
         process.start(env, node, node_logs.NAME, [*argv, *patterns], f"{self._control}.log")
         self._await(node_logs.READY)

@@ -20,7 +20,7 @@ from labrys.control.run._diagnostics.log_followings import MARKS, WITHIN_S, OnNo
 from labrys.control.run._diagnostics.log_names import DEPTH_MAX, is_match, stem_of
 from labrys.control.systems.base import KeepsData
 from labrys.control.systems.process_system import ProcessSystem
-from labrys.control.temporary import temporary_folder
+from labrys.control.temporary import on_disk, temporary_folder
 
 if TYPE_CHECKING:
     from labrys.control.environments.docker._supervisor import ContainerSupervisor
@@ -41,7 +41,7 @@ class Mirrored:
         self._env, self._node = system.env, node
         self._supervisor = _of_container(part)
         self._left = ExitStack()
-        self._root = self._left.enter_context(temporary_folder("log-files"))
+        self._root = self._left.enter_context(temporary_folder("log-files", on_disk()))
         self._patterns = [*map(PurePosixPath, part.log_files)]
         mirrored = [f"{self._root}{pattern}" for pattern in self._patterns]
         self._follower = Follower(

@@ -2,23 +2,26 @@
 
 import glob
 import shlex
+import shutil
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from labrys.control._secrets.masking import Masker
 from labrys.control.environments import process
 from labrys.control.environments._backends.table import Backend
 from labrys.control.environments.base import check, on_nodes
 from labrys.control.errors import MachineError
 from labrys.control.run._diagnostics import node_capture
 from labrys.control.run._diagnostics.on_node import source_of
+from labrys.control.store._files import originals
+from labrys.control.store._files.masked_logs import PACKETS
+from labrys.control.store._files.masked_packets import mask_packets
 from labrys.control.systems._roles.stack import parts_of
 from labrys.control.systems.process_system import ProcessSystem
 
-FOLDER: Final = "packets"
-"""The folder in the run, and the one in a node's `log_dir`."""
-_FILE: Final = f"{FOLDER}/capture.pcap"
+_FILE: Final = f"{PACKETS}/capture.pcap"
 _PROCESS: Final = "labrys-capture"
 _BYTES_MAX: Final = 256 << 20
 _START_S: Final = 10
@@ -45,18 +48,18 @@ class PacketCapture:
                 self._say(f"the packet capture of {node} ended early: {self._last_words(node)}")
 
     def store(self, run_dir: Path) -> None:
-        """Move the collected files out of the logs, which are masked. Raises OSError."""
+        """Mask the collected files, and move them into the run. Raises OSError."""
         for node in self._started:
-            collected = run_dir / "nodes" / node / _FILE
-            (run_dir / FOLDER).mkdir(exist_ok=True)
+            collected = originals.folder_of(run_dir) / "nodes" / node / _FILE
+            (run_dir / PACKETS).mkdir(exist_ok=True)
             with suppress(FileNotFoundError):  # The logs of this node could not be collected.
-                collected.replace(run_dir / FOLDER / f"{node}.pcap")
-                collected.parent.rmdir()
+                mask_packets(collected, Masker(found=originals.found(run_dir)))
+                shutil.move(collected, run_dir / PACKETS / f"{node}.pcap")
 
     def _start(self, node: str) -> None:
         env = self._env
         path = f"{env.log_dir(node)}/{_FILE}"
-        file, folder = shlex.quote(path), shlex.quote(f"{env.log_dir(node)}/{FOLDER}")
+        file, folder = shlex.quote(path), shlex.quote(f"{env.log_dir(node)}/{PACKETS}")
         check(node, "preparing the packet capture", env.run(node, f"mkdir -p {folder}"))
         argv = [env.python(node), "-I", "-S", "-c", source_of(node_capture), path, str(_BYTES_MAX)]
         if self._shares_hosts:

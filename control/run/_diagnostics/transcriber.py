@@ -5,6 +5,7 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager, nullco
 from pathlib import Path
 from typing import Any, Final
 
+from labrys.control._secrets import requests
 from labrys.control._secrets.variables import learn_named
 from labrys.control._transcript.probes import sets_up
 from labrys.control._transcript.socket_tap import tapped
@@ -14,6 +15,7 @@ from labrys.control.node_names import role_of
 from labrys.control.run._diagnostics.tested import learn_named_by_files
 from labrys.control.run.stage import Stage
 from labrys.control.spec.spec import Spec
+from labrys.control.store._files import originals
 from labrys.control.store._files.transcript import Action, Node, Transcript
 from labrys.control.systems._reading import actions_noted
 from labrys.control.systems._roles.stack import Stack, parts_of
@@ -32,17 +34,24 @@ _UPLOAD_BYTES_MAX: Final = 1 << 20
 class Transcriber:
     """The notes of one deployment. A snapshot of the deployment includes them."""
 
-    def __init__(self, stage: Stage, spec: Spec) -> None:
+    def __init__(self, stage: Stage, spec: Spec, run_dir: Path) -> None:
         self._stage = stage
         self._spec = spec
         self._world = getattr(stage, "world", None)
         self._traffic: Traffic = self._world._traffic if self._world else Traffic(stage.clock_ns)
+        self._found = originals.found(run_dir)
+        self._traffic.on_data = lambda data: requests.watch(data, self._found)
         self._actions: list[Action] = []
         self._later_starts: list[Action] = []
         self._commands: dict[str, tuple[str, ...]] = {}
         self._nodes: dict[str, Node] = {}
         self._ports: set[int] = set()
         self._versions: dict[str, str] = {}
+
+    def move_to(self, run_dir: Path) -> None:
+        """Go on for another run, which gets the credentials that were found so far."""
+        earlier, self._found = self._found, originals.found(run_dir)
+        self._found.update(earlier.labels)
 
     @contextmanager
     def listening(self) -> Iterator[None]:
@@ -86,11 +95,8 @@ class Transcriber:
                         self._versions[node] = str(version)
                         break
 
-    def write(self, run_dir: Path) -> dict[str, str]:
-        """Store the transcript, with the requests that belong to the run's findings.
-
-        Returns the labels of the credentials that were found in it.
-        """
+    def write(self, run_dir: Path) -> None:
+        """Store the transcript, with the requests that belong to the run's findings."""
         from labrys.control.report._bug_report.transcribing import write_transcript
 
         failures = tuple(self._world._power_failures if self._world else ())
@@ -101,7 +107,7 @@ class Transcriber:
             power_failures=failures,
             versions=self._versions,
         )
-        return write_transcript(run_dir, notes, self._traffic)
+        write_transcript(run_dir, notes, self._traffic)
 
     def _tap(self) -> AbstractContextManager[None]:
         return tapped(self._traffic, self._ports) if self._stage.is_real else nullcontext()
@@ -109,7 +115,7 @@ class Transcriber:
     def _note(self, node: str, kind: Any, words: Iterable[str]) -> None:
         probed = self._traffic.probed
         text = " ".join(map(str, words))
-        self._learn_variables(kind, words)
+        self._learn(kind, words)
         if kind == "probe":
             probed.add(node)
         elif kind == "probed":
@@ -117,10 +123,11 @@ class Transcriber:
         elif kind != "script" or not probed or sets_up(text):
             self._keep(node, kind, words)
 
-    def _learn_variables(self, kind: str, words: Iterable[str]) -> None:
-        """Learn the variables that an action names, before a node needs them."""
+    def _learn(self, kind: str, words: Iterable[str]) -> None:
+        """Learn the variables and credentials of an action, before a node has them."""
         action = tuple(map(str, words))
         learn_named(" ".join(action))
+        requests.watch_action(action, self._found, is_command=kind in ("start", "image"))
         if not backend_of(self._spec.env).shares_files:
             return
         if isinstance(words, Mapping):
@@ -150,7 +157,7 @@ class Transcriber:
     def _note_later(self, node: str, kind: str, words: Iterable[str]) -> None:
         if kind == "start" and (command := tuple(words)) != self._commands.get(node):
             self._commands[node] = command
-            self._learn_variables(kind, command)
+            self._learn(kind, command)
             self._later_starts.append(Action(self._stage.clock_ns(), node, "start", command))
             del self._later_starts[:-_STARTS_MAX]
 

@@ -10,6 +10,7 @@ from labrys.control._secrets.masking import masked
 from labrys.control.errors import InternalError, LabrysError
 from labrys.control.interruption import Interrupted
 from labrys.control.report._wording.progress import Routine
+from labrys.control.store._files import originals
 from labrys.control.systems.own_file import in_words
 
 
@@ -24,6 +25,7 @@ class Journal:
     ) -> None:
         """`show` gets each line for the terminal."""
         self._log = log.open("a", buffering=1)
+        self._found = originals.found(log.parent)
         self._clock_ns = clock_ns
         self._show = show
         self.failures: list[str] = []
@@ -32,7 +34,7 @@ class Journal:
 
     def say(self, line: str) -> None:
         """Log a line and show it."""
-        if (safe := masked(line)) != line:
+        if (safe := self._found.hide(masked(line))) != line:
             line = type(line)(safe)
         self._write(f"{self._clock_ns() / 1e9:9.3f}  {line}\n")
         with suppress(OSError):
@@ -61,7 +63,7 @@ class Journal:
         except Interrupted:
             self.say(f"{name}: interrupted")
         except (Exception, SystemExit) as error:
-            text = describe(error)
+            text = self._found.hide(describe(error))
             self.failures.append(f"{name}: {text}")
             mark_as_shown(error)
             if isinstance(error, InternalError) or not isinstance(error, LabrysError):
@@ -89,7 +91,7 @@ class Journal:
         if self._log.closed:  # The clients of a lead-in outlive its run.
             return
         with suppress(OSError):
-            self._log.write(masked(text))
+            self._log.write(self._found.hide(masked(text)))
 
 
 def describe(error: BaseException) -> str:

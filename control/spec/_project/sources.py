@@ -13,6 +13,7 @@ from pathlib import Path
 from secrets import token_hex
 from typing import Final
 
+from labrys.control._secrets.sources import stored_form
 from labrys.control.errors import MachineError
 from labrys.control.stored_file import read_stored
 from labrys.control.systems._programs.checksums import file_hash
@@ -34,7 +35,7 @@ def packed(files: Sequence[Path], project: Path) -> bytes:
                 left -= stat.st_size
                 member = zipfile.ZipInfo(os.path.relpath(file, top))
                 member.external_attr = stat.st_mode << 16
-                archive.writestr(member, file.read_bytes(), zipfile.ZIP_DEFLATED)
+                archive.writestr(member, stored_form(file.read_bytes()), zipfile.ZIP_DEFLATED)
     return content.getvalue()
 
 

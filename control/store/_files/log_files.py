@@ -17,10 +17,11 @@ def folder_of(run_dir: Path, node: str) -> Path:
 
 def read_log_files(run_dir: Path) -> dict[str, dict[str, Sequence[str]]]:
     """Return the lines of each file, by node and by its path in the run. Raises OSError."""
+    top = originals.original(run_dir, run_dir / "nodes").parent
     return {
         folder.parent.name: {
-            f"{folder.relative_to(run_dir)}/{file.name}": log_lines([file])
-            for file in originals.files_in(run_dir, folder)
+            f"{folder.relative_to(top)}/{file.name}": log_lines([file])
+            for file in sorted(filter(Path.is_file, folder.glob("*")))
         }
-        for folder in sorted(run_dir.glob(f"nodes/*/{FOLDER}"))
+        for folder in sorted(top.glob(f"nodes/*/{FOLDER}"))
     }

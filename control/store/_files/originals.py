@@ -1,14 +1,15 @@
-"""Keeps the unmasked files of a run until the run is judged.
+"""Keeps the unmasked files of a run in a private folder, until the run is judged.
 
-A run directory only ever gets masked files, so a run that is killed leaks nothing through it. When
-masking changes a file, the original goes to a private temporary folder, and the checkers read it
-there. Most runs have nothing to mask, and never create that folder.
+A run directory only ever gets masked files, so a run that is killed leaks nothing through it. The
+private folder is laid out like the run directory. Logs begin there, and the history and the ledger
+are copied there before masking first changes them. The checkers read whatever it has.
 """
 
 import json
 import shutil
-from collections.abc import Iterator, Mapping
-from contextlib import ExitStack, contextmanager
+import threading
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
@@ -17,87 +18,108 @@ import msgspec
 from labrys.checkers.formats._packed import stored_path
 from labrys.checkers.verdict import CheckResult
 from labrys.control._secrets import masking
-from labrys.control.temporary import temporary_folder
+from labrys.control._secrets.found import Found
+from labrys.control.errors import MachineError
+from labrys.control.temporary import on_disk, temporary_folder
 
 _LABELS: Final = "labels.jsonl"
-"""The masked values with their labels. It is a file, because a forked process may mask the logs."""
+"""The found values with their labels. It is a file, because a forked process may mask the logs."""
+_CHANGED: Final = "changed"
 
 
-class _Folder:
-    """The temporary folder of one run."""
+class _Private:
+    """The private folder of one run, and the credentials that the run has revealed."""
 
-    def __init__(self, cleanup: ExitStack) -> None:
-        self._cleanup = cleanup
-        self.path: Path | None = None
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self._found = Found(self._note)
+        self._read_bytes = 0
+        self._lock = threading.Lock()
 
-    def created(self) -> Path:
-        self.path = self.path or self._cleanup.enter_context(temporary_folder("unmasked"))
-        return self.path
+    def found(self) -> Found:
+        """Return the values, including those that other processes have noted."""
+        with self._lock, suppress(FileNotFoundError), (self.folder / _LABELS).open("rb") as file:
+            file.seek(self._read_bytes)
+            lines = [line for line in file if line.endswith(b"\n")]
+            self._read_bytes += sum(map(len, lines))
+            for line in lines:
+                with suppress(ValueError):  # The disk was full.
+                    self._found.add(*json.loads(line))
+        return self._found
+
+    def _note(self, value: str, label: str) -> None:
+        with suppress(OSError), (self.folder / _LABELS).open("a") as file:
+            file.write(json.dumps([value, label]) + "\n")
 
 
-_folders: dict[Path, _Folder] = {}
+_runs: dict[Path, _Private] = {}
 """By the directory of each run that is in progress in this process."""
 
 
 @contextmanager
-def kept(run_dir: Path, *, forks: bool = False) -> Iterator[None]:
-    """Keep the originals of a run's masked files until the block ends.
-
-    Set `forks` if a process that is forked in the block masks some of the files.
-    """
+def kept(run_dir: Path) -> Iterator[None]:
+    """Give a run a private folder until the block ends. Raises MachineError."""
     with ExitStack() as cleanup:
-        _folders[run_dir] = folder = _Folder(cleanup)
-        cleanup.callback(_folders.pop, run_dir)
-        if forks:
-            folder.created()
+        try:
+            folder = cleanup.enter_context(temporary_folder("unmasked", on_disk()))
+        except OSError as error:
+            raise MachineError(
+                f"cannot create a temporary folder for the logs: {error}; set TMPDIR to a folder "
+                "that you can write to"
+            ) from error
+        _runs[run_dir] = _Private(folder)
+        cleanup.callback(_runs.pop, run_dir)
         yield
 
 
 def folder_of(run_dir: Path) -> Path:
     """Return the private folder of a run. Outside of `kept`, that is its own directory."""
-    return _folders[run_dir].created() if run_dir in _folders else run_dir
+    return _runs[run_dir].folder if run_dir in _runs else run_dir
 
 
-def new_place(run_dir: Path, file: Path) -> Path | None:
-    """Return where to keep the original of a file, or None outside of `kept`. Raises OSError."""
-    if run_dir not in _folders:
+def found(run_dir: Path) -> Found:
+    """Return the credentials that a run has revealed so far, to which the caller may add."""
+    return _runs[run_dir].found() if run_dir in _runs else Found()
+
+
+def new_place(file: Path) -> Path | None:
+    """Return where to keep the original of a run's file, or None outside of `kept`."""
+    if file.parent not in _runs:
         return None
-    place = _folders[run_dir].created() / file.relative_to(run_dir)
-    place.parent.mkdir(parents=True, exist_ok=True)
-    return place
+    note_change(file.parent)
+    return folder_of(file.parent) / file.name
 
 
 def original(run_dir: Path, file: Path) -> Path:
     """Return the unmasked form of a run's file if it is kept, or else the file itself."""
-    if (folder := _existing(run_dir)) is None:
+    if run_dir not in _runs:
         return file
-    place = folder / file.relative_to(run_dir)
+    place = folder_of(run_dir) / file.relative_to(run_dir)
     return place if stored_path(place).exists() else file
 
 
 def files_in(run_dir: Path, folder: Path) -> list[Path]:
     """Return the files in a folder of a run by name, each in its unmasked form if that is kept."""
-    found = (*folder.glob("*"), *original(run_dir, folder).glob("*"))
-    return [file for _, file in sorted({f.name: f for f in found}.items()) if file.is_file()]
+    return sorted(file for file in original(run_dir, folder).glob("*") if file.is_file())
 
 
-def note_labels(run_dir: Path, labels: Mapping[str, str]) -> None:
-    """Note the labels that have replaced these values in a file of a run. Raises OSError."""
-    if labels and (place := new_place(run_dir, run_dir / _LABELS)):
-        with place.open("a") as file:
-            print(json.dumps(labels), file=file)
+def note_change(run_dir: Path) -> None:
+    """Note that masking has changed a file that the checkers read. Raises OSError."""
+    if run_dir in _runs:
+        (folder_of(run_dir) / _CHANGED).touch()
 
 
 def has_any(run_dir: Path) -> bool:
     """Whether masking has changed a file that the checkers read."""
-    folder = _existing(run_dir)
-    return folder is not None and any(folder.iterdir())
+    return run_dir in _runs and (folder_of(run_dir) / _CHANGED).exists()
 
 
 def forget(run_dir: Path) -> None:
     """Remove the originals of a run that begins again. Raises OSError."""
-    folder = _existing(run_dir)
-    for each in [*folder.iterdir()] if folder else ():
+    if run_dir not in _runs:
+        return
+    _runs[run_dir] = _Private(folder := folder_of(run_dir))
+    for each in [*folder.iterdir()]:
         if each.is_dir():
             shutil.rmtree(each)
         else:
@@ -109,22 +131,17 @@ def with_labels(run_dir: Path, checkers: dict[str, CheckResult]) -> dict[str, Ch
 
     A finding may quote such a value in part, or without the context that gave it away.
     """
-    noted = original(run_dir, run_dir / _LABELS)
-    if not noted.exists():
+    values = found(run_dir)
+    if not values.labels:
         return checkers
-    labels: dict[str, str] = {}
-    for line in noted.read_text().splitlines():
-        labels = json.loads(line) | labels
-    encoded = msgspec.json.encode(checkers)
-    quoted = masking.quoted_in(encoded.decode(), labels)
-    if not quoted:
+    text = (encoded := msgspec.json.encode(checkers)).decode()
+    quoted = masking.quoted_in(text, values.labels)
+    if not quoted and not values.candidates(text):
         return checkers
-    data = masking.with_strings(msgspec.json.decode(encoded), lambda t: masking.without(t, quoted))
+    data = masking.with_strings(
+        msgspec.json.decode(encoded), lambda each: masking.without(values.hide(each), quoted)
+    )
     for result, shown in zip(checkers.values(), data.values(), strict=True):
         for finding, its in zip(result.findings, shown.get("findings", ()), strict=True):
             its["key"] = finding.key  # the history has it so, although a log may not
     return msgspec.convert(data, dict[str, CheckResult])
-
-
-def _existing(run_dir: Path) -> Path | None:
-    return _folders[run_dir].path if run_dir in _folders else None

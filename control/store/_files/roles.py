@@ -10,6 +10,7 @@ from typing import Final
 
 import msgspec
 
+from labrys.control._secrets.masking import masked
 from labrys.control.stored_file import read_stored
 
 ROLES: Final = "roles.jsonl"
@@ -35,7 +36,12 @@ class RoleChange(msgspec.Struct, frozen=True, omit_defaults=True):
 def append_roles(run_dir: Path, changes: Iterable[RoleChange]) -> None:
     """Add lines to the file. They are only drawn, so a full disk is no error here."""
     with suppress(OSError), (run_dir / ROLES).open("ab") as file:
-        file.write(msgspec.json.Encoder().encode_lines(changes))
+        file.write(msgspec.json.Encoder().encode_lines(map(_masked, changes)))
+
+
+def _masked(change: RoleChange) -> RoleChange:
+    role, error = (text and masked(text) for text in (change.role, change.error))
+    return msgspec.structs.replace(change, role=role, error=error)
 
 
 def forget_roles(run_dir: Path) -> None:

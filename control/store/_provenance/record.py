@@ -10,12 +10,14 @@ from typing import Final
 import msgspec
 
 from labrys.control._secrets.files import is_program
+from labrys.control._secrets.masking import known_values
 from labrys.control.spec._project import places
 from labrys.control.spec._project import sources as _sources
 from labrys.control.spec._project.tested import TESTED, Tested, checkout_around
 from labrys.control.spec.spec import Spec
 from labrys.control.store._provenance.git import Checkout, checkout_at
 from labrys.control.store._provenance.imports import is_installed, with_imported
+from labrys.control.store._provenance.stored_code import storable
 from labrys.control.systems import own_file
 from labrys.control.systems._programs.checksums import file_hash
 from labrys.control.systems.file_names import is_file
@@ -44,9 +46,13 @@ def write_tested(
     tested = msgspec.structs.replace(
         tested, programs={**tested.programs, **programs}, images=dict(images)
     )
-    sources = tuple(pair for pair in tested.files.items() if pair[0].endswith(".py"))
-    if sources and (is_file(spec.system) or is_file(spec.workload)):
-        (run_dir / _sources.SOURCES).write_bytes(_packed(sources, Path(tested.project)))
+    project = Path(tested.project)
+    code = {project / name: found for name, found in tested.files.items() if name.endswith(".py")}
+    if is_file(spec.system) or is_file(spec.workload):
+        sources = tuple((file, code[file]) for file in storable(code, project))
+        if sources:
+            packed = _packed(sources, project, len(known_values()))
+            (run_dir / _sources.SOURCES).write_bytes(packed)
     (run_dir / TESTED).write_bytes(msgspec.json.format(msgspec.json.encode(tested), indent=1))
 
 
@@ -143,6 +149,6 @@ def _checksums(files: Iterable[Path]) -> dict[Path, str]:
 
 
 @lru_cache(maxsize=2)
-def _packed(sources: tuple[tuple[str, str], ...], project: Path) -> bytes:
+def _packed(sources: tuple[tuple[Path, str], ...], project: Path, _known_count: int) -> bytes:
     """Return the archive of files with these checksums; all seeds of a hunt have the same."""
-    return _sources.packed([project / name for name, _ in sources], project)
+    return _sources.packed([file for file, _ in sources], project)

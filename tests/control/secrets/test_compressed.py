@@ -9,7 +9,7 @@ import zipfile
 import pytest
 
 from labrys.control._secrets import masking
-from labrys.control.store._files.masked import mask_logs
+from labrys.control.store._files.masked_logs import store_logs
 
 TOKEN = "k3Vx9Tq2Lm7Rw4Zp"
 TEXT = f"connecting with {TOKEN}\n".encode()
@@ -34,7 +34,7 @@ def known_token():
 def stored(run_dir, name, content):
     (folder := run_dir / "nodes/n1").mkdir(parents=True)
     (folder / name).write_bytes(content)
-    mask_logs(run_dir)
+    store_logs(run_dir)
     return {file.name: file.read_text() for file in folder.iterdir()}
 
 
@@ -58,4 +58,4 @@ def test_a_log_that_cannot_be_unpacked_is_replaced_by_a_note(tmp_path, name, hea
 @pytest.mark.parametrize("suffix", PACKERS)
 @pytest.mark.parametrize(("text", "is_secret"), [(TEXT, True), (b"nothing\n", False)])
 def test_a_compressed_data_file_is_secret_if_its_contents_are(suffix, text, is_secret):
-    assert masking.hides_known("old", io.BytesIO(PACKERS[suffix](text))) is is_secret
+    assert masking.is_revealing("old", io.BytesIO(PACKERS[suffix](text))) is is_secret

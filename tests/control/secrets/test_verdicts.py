@@ -21,7 +21,8 @@ from labrys.control.judging.check_file import Reading
 from labrys.control.judging.judge import judge_run, limits
 from labrys.control.spec.spec import resolve, to_yaml
 from labrys.control.store._files import originals
-from labrys.control.store._files.masked import checksum_if_masked, mask_logs
+from labrys.control.store._files.masked import checksum_if_masked
+from labrys.control.store._files.masked_logs import store_logs
 from labrys.control.store.plans import operations_in
 from labrys.control.store.results import Results
 from labrys.control.store.run_directory import Recorder, RunDirectory
@@ -96,8 +97,9 @@ def stored(folder, spec, ops, log):
         recorder = Recorder(run.history, is_prompt=len(ops) % 8 == 1)
         for op in ops:
             recorder.append(op)
-        (run.node("n1") / "log").write_text(log)
-        mask_logs(folder)
+        (private := originals.folder_of(folder) / "nodes/n1").mkdir(parents=True)
+        (private / "log").write_text(log)
+        store_logs(folder)
         recorder.close()
         checkers = judged(spec, run.stored_history(), run.node_logs())
         results = Results.of(

@@ -443,7 +443,7 @@ def interrupted(folder: Path, code: str, is_time: Callable[[], bool]) -> str:
     running = subprocess.Popen(
         [sys.executable, "-m", "pytest", *QUIET, "--labrys-env", "netns"],
         cwd=folder,
-        env={**os.environ, "LABRYS_TEST_MARK": mark},
+        env={**os.environ, "LC_LABRYS_MARK": mark},
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,

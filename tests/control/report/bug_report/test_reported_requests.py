@@ -6,6 +6,7 @@ import socket
 import subprocess
 import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
 from types import SimpleNamespace
 from urllib.parse import quote_plus
 
@@ -186,7 +187,7 @@ def test_the_tap_sees_only_the_system_and_leaves_errors_to_the_client():
 @pytest.mark.parametrize(("rate", "is_tapped"), [(200, True), (5000, False), ("max", False)])
 def test_fast_runs_use_plain_sockets(rate, is_tapped):
     stage = SimpleNamespace(is_real=True, clock_ns=int)
-    with Transcriber(stage, Spec(rate=rate)).listening():
+    with Transcriber(stage, Spec(rate=rate), Path()).listening():
         assert ("sendall" in vars(socket.socket)) is is_tapped
 
 

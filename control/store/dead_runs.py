@@ -1,0 +1,75 @@
+"""Lets `labrys heal` mask the logs that it saves from the containers and hosts of a killed run.
+
+That process does not know the run's credentials. So a run whose nodes outlive it keeps them in a
+private temporary folder, which goes when the run ends or has been healed.
+"""
+
+import json
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+from typing import Final
+
+from labrys.checkers.run._logs.marks import GAP
+from labrys.control._secrets import masking
+from labrys.control._secrets.found import Found
+from labrys.control.store._files import originals
+from labrys.control.store._files.masked import logs_in
+from labrys.control.store._files.masked_logs import store_logs
+from labrys.control.store.run_state import made_by
+from labrys.control.stored_file import detach
+from labrys.control.temporary import folders_for, on_disk, temporary_folder
+
+PURPOSE: Final = "credentials"
+_FILE: Final = "credentials.jsonl"
+
+
+class Credentials:
+    """The file with the credentials of one run: its directory, and then a line for each value."""
+
+    def __init__(self, run_dir: Path) -> None:
+        """Create the file. Raises OSError."""
+        self._run_dir = run_dir
+        self._left = ExitStack()
+        self._file = self._left.enter_context(temporary_folder(PURPOSE)) / _FILE
+        self._file.write_text(json.dumps(str(run_dir.resolve())) + "\n")
+        self._written: set[str] = set()
+        self.update()
+
+    def update(self) -> None:
+        """Add the values that have become known since the last call. Raises OSError."""
+        labels = originals.found(self._run_dir).labels | masking.known_values()
+        if new := labels.keys() - self._written:
+            with self._file.open("a") as file:
+                file.writelines(json.dumps([value, labels[value]]) + "\n" for value in new)
+            self._written |= new
+
+    def remove(self) -> None:
+        """Remove the file."""
+        self._left.close()
+
+
+@contextmanager
+def saved_logs(run_dir: Path) -> Iterator[Path]:
+    """Yield a private folder for `nodes/`, and then store its files in a dead run, masked.
+
+    If the credentials of the run are no longer known, a note replaces each log. Raises OSError.
+    """
+    with temporary_folder("unmasked", on_disk()) as folder:
+        (folder / "nodes").mkdir()
+        yield folder / "nodes"
+        if (found := _credentials_of(run_dir)) is None and made_by(run_dir) is not None:
+            for log in logs_in(folder):
+                log.write_text(f"{GAP}labrys no longer knows which values to mask in this file\n")
+        detach(run_dir / "nodes")
+        store_logs(run_dir, folder, found)
+
+
+def _credentials_of(run_dir: Path) -> Found | None:
+    for folder in folders_for(PURPOSE):
+        with suppress(OSError, ValueError):  # It is another user's, or was never completed.
+            first, *lines, _ = (folder / _FILE).read_text().split("\n")
+            if json.loads(first) == str(run_dir.resolve()):
+                (found := Found()).update(dict(map(json.loads, lines)))
+                return found
+    return None
