@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Final, NoReturn
 
-from labrys.checkers.run._logs.marks import BY_SIGNAL, INEXACT, UNKNOWN_CALL
+from labrys.checkers.run._logs.marks import BY_SIGNAL, INEXACT, SHARED_FILE, UNKNOWN_CALL
 from labrys.control.environments.scripts import search_path
 from labrys.control.errors import ClusterError
 from labrys.control.sim._inspection.debugging import Session
@@ -130,10 +130,12 @@ class NativeProcess(GuestProcess):
         self.add_event("signal", int(number))
 
     def _spawn(self, wish: dict[str, Any]) -> tuple[int, int]:
-        announces = {"announces_programs": self._world._on_first_line is not None}
-        self._wish: dict[str, Any] | None = wish | announces
+        self._wish: dict[str, Any] | None = wish | {
+            "announces_programs": self._world._on_first_line is not None,
+            "began_ns": self._machine.view().began_ns,
+        }
         """Until the program begins."""
-        within = self._machine.zygote.within(is_read_only=True)
+        within = ("nsenter", *self._nsenter_options())
         self._errors.unlink(missing_ok=True)  # an earlier life may have left a link
         ours, theirs = _door()
         with ours, theirs, self._errors.open("wb") as errors:
@@ -146,6 +148,10 @@ class NativeProcess(GuestProcess):
                 start_new_session=True,
             )
             return self._real.pid, ours.detach()
+
+    def _nsenter_options(self) -> Sequence[str]:
+        options: Sequence[str] = self._machine.view().nsenter_options
+        return options
 
     def _listen(self) -> None:
         # Only now it may begin: a kill during the start must not race with its first writes.
@@ -252,6 +258,17 @@ class NativeProcess(GuestProcess):
 
     def _on_missing(self, number: int) -> None:
         self.log(f"{UNKNOWN_CALL} {host.call_in_words(number)}")
+
+    def _on_outside(self, path: bytes, reads: int, writes: int) -> None:
+        """Note that it has opened a file outside the run's folder, which all nodes share."""
+        name, machine = os.fsdecode(path), self._machine
+        if not machine.is_node or machine.view().is_shared(name):
+            return
+        writers = self._world.writers_of_files.setdefault(name, set())
+        if reads and (others := writers - {self.name}):
+            self.log(f"{SHARED_FILE} {name}, which {min(others)} writes")
+        if writes:
+            writers.add(self.name)
 
     def _on_inexact(self, what: str) -> None:
         self.log(f"{INEXACT}: {what}")
