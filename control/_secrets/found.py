@@ -18,13 +18,14 @@ _UNMISTAKABLE_CHARS: Final = 16
 class Found:
     """Values with their labels. Once a value is here, it is masked with or without its context."""
 
-    def __init__(self, on_add: Callable[[str, str], None] = lambda value, label: None) -> None:
+    def __init__(self) -> None:
         self.labels: dict[str, str] = {}
         self.taken: set[str] = set()
         """All labels so far."""
         self.sent: set[str] = set()
         """The values that have turned out to be the test's own data."""
-        self._on_add = on_add
+        self.listeners: list[Callable[[str, str], None]] = []
+        """They get each new value with its label."""
         self._by_sign: dict[str, list[str]] = {}
         self._short_signs: set[str] = set()
         self._lock = threading.RLock()
@@ -41,7 +42,8 @@ class Found:
                 self._by_sign.setdefault(sign, []).append(value)
                 if not _WORDS.fullmatch(sign):
                     self._short_signs.add(sign)
-            self._on_add(value, label)
+            for listener in [*self.listeners]:
+                listener(value, label)
 
     def update(self, labels: Mapping[str, str]) -> None:
         """Add several values."""

@@ -10,7 +10,7 @@ the test is shrunk. Checkers see no labels at all; see `store/_files/originals.p
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from functools import cache, lru_cache, partial
+from functools import lru_cache, partial
 from typing import IO, Any, Final
 
 from labrys.control._secrets import compressed, spellings
@@ -78,6 +78,10 @@ _visible: dict[str, str] = {}
 """The same for those that are part of a public text, whose labels an earlier run may have."""
 _public: set[str] = set()
 _examined: set[tuple[str, str]] = set()
+_version = 0
+"""Counts the changes of `_labels`. Another thread may be building a pattern during one."""
+listeners: list[Callable[[str, str], None]] = []
+"""They get each credential that becomes known, with its label."""
 
 
 def learn(variables: Mapping[str, object]) -> None:
@@ -105,6 +109,8 @@ def learn_value(name: str, value: str) -> None:
             labels = (f"{MARK}{name}{suffix}]" for suffix in suffixes)
             known[spelling] = next(label for label in labels if label not in taken)
     _forget_patterns()
+    for listener in [*listeners] if known is _labels else ():
+        listener(value, known[value])
 
 
 def keep_visible(text: str) -> None:
@@ -180,7 +186,7 @@ def with_labels(text: str) -> str:
     """Return a text in which only the known credentials are masked."""
     if not has_known(text):
         return text
-    return _known().sub(lambda found: _labels.get(found[0], found[0]), text)
+    return _known(_version).sub(lambda found: _labels.get(found[0], found[0]), text)
 
 
 def without_known(text: str) -> str:
@@ -238,7 +244,7 @@ def may_change(log: str) -> bool:
     """Whether masking could change a long part of a log. Most have URLs, but no credential."""
     from labrys.checkers.run._logs.skim import possibly_in  # see `masked_json`
 
-    words = possibly_in(log, {*_SIGNS, *_known_signs()})
+    words = possibly_in(log, {*_SIGNS, *_known_signs(_version)})
     lower = log.lower()
     return any(
         URL_PASSWORD.search(log) if word == "://" else word.lower() in lower for word in words
@@ -418,7 +424,7 @@ def _shape_has_sign(shape: bytes) -> bool:
 
 
 def _has_known_sign(text: str) -> bool:
-    return any(map(text.__contains__, _known_signs()))
+    return any(map(text.__contains__, _known_signs(_version)))
 
 
 def _parts_of(value: str) -> list[str]:
@@ -427,16 +433,16 @@ def _parts_of(value: str) -> list[str]:
     return [part for part in parts if is_distinctive(part) and not is_wordlike(part)]
 
 
-@cache
-def _known() -> re.Pattern[str]:
+@lru_cache(maxsize=1)
+def _known(_of_version: int) -> re.Pattern[str]:
     """Return the pattern of all known credentials. It also matches labels, so as to skip them."""
     values = sorted(_labels, key=len, reverse=True)
     patterns = (rf"(?<![\d.]){v}(?![\d.])" if v.isdecimal() else re.escape(v) for v in values)
     return re.compile("|".join([LABEL.pattern, *patterns]))
 
 
-@cache
-def _rewritten() -> list[tuple[spellings.Rewritten, str]]:
+@lru_cache(maxsize=1)
+def _rewritten(_of_version: int) -> list[tuple[spellings.Rewritten, str]]:
     """Return the further forms of the known credentials, each with its label."""
     return [
         (each, _IN_BASE64 if each.is_base64 else label)
@@ -447,23 +453,23 @@ def _rewritten() -> list[tuple[spellings.Rewritten, str]]:
 
 def _rewritten_in(text: str) -> Iterator[tuple[re.Pattern[str], str]]:
     """Yield the pattern and the label of each of those forms that a text may have."""
-    for each, label in _rewritten():
+    for each, label in _rewritten(_version):
         if each.sign in text:
             pattern = re.compile(each.pattern)
             if not any(each.sign in it and pattern.search(it) for it in [label, *_public]):
                 yield pattern, label
 
 
-@cache
-def _known_signs() -> set[str]:
+@lru_cache(maxsize=1)
+def _known_signs(version: int) -> set[str]:
     """Return strings of which every text with a known credential has at least one."""
     heads = (value if "://" in value else value[:_HEAD_CHARS] for value in [*_labels])
-    return {*heads, *(each.sign for each, _ in _rewritten())}
+    return {*heads, *(each.sign for each, _ in _rewritten(version))}
 
 
 def _forget_patterns() -> None:
-    for each in (_known, _rewritten, _known_signs):
-        each.cache_clear()
+    global _version
+    _version += 1
 
 
 def _is_in_label(text: str, at: int) -> bool:

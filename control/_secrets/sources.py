@@ -25,6 +25,9 @@ _DATA: Final = frozenset(
 _JSON_FIELD: Final = re.compile(r'"([\w.-]+)"\s*:\s*"([^"\\]+)"')
 _KEY_LINE: Final = re.compile(r"[A-Za-z0-9+/=]{20,}")
 
+mounted: set[Path] = set()
+"""The files and folders of this machine that the containers of a test get."""
+
 
 def learn_environment(*folders: Path) -> None:
     """Learn the environment variables, and the `.env` files here and in these folders.
@@ -109,6 +112,7 @@ def learn_file(file: Path) -> None:
 @cache
 def learn_mounted(path: str) -> None:
     """Learn the secret files that a container gets from a file or folder of this machine."""
+    mounted.add(Path(path))
     found = [Path(path)]
     for each in found:  # which grows
         if each.name not in _SKIPPED and len(found) < _FILES_MAX and not each.is_symlink():

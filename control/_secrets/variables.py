@@ -52,6 +52,12 @@ def learn_read(name: str, is_listed: bool = False) -> None:
                 masking.learn_value(name, secret)
 
 
+def learn_inherited() -> None:
+    """Learn what looks random among all variables, because some program gets all of them."""
+    for name in [*os.environ]:
+        learn_read(name, is_listed=True)
+
+
 def learn_named(text: str = "", files: Iterable[Path] = ()) -> None:
     """Learn the variables whose names are in a text, or in one of these files."""
     names = tuple(sorted(name for name in os.environ if name != "_"))

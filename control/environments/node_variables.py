@@ -37,7 +37,7 @@ def for_node(script: str = "") -> dict[str, str]:
         name: os.environ[name]
         for name in os.environ
         if name in variables.named
-        or _OF_ANY_PROGRAM.fullmatch(name)
+        or (_OF_ANY_PROGRAM.fullmatch(name) and not is_secret_name(name))
         or (_installations and _is_of_installers(name))
     }
 

@@ -1,10 +1,11 @@
 """Lets `labrys heal` mask the logs that it saves from the containers and hosts of a killed run.
 
 That process does not know the run's credentials. So a run whose nodes outlive it keeps them in a
-private temporary folder, which goes when the run ends or has been healed.
+private folder in memory, which goes when the run ends or has been healed.
 """
 
 import json
+import os
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
@@ -18,35 +19,34 @@ from labrys.control.store._files.masked import logs_in
 from labrys.control.store._files.masked_logs import store_logs
 from labrys.control.store.run_state import made_by
 from labrys.control.stored_file import detach
-from labrys.control.temporary import folders_for, on_disk, temporary_folder
+from labrys.control.temporary import MEMORY, folders_for, on_disk, temporary_folder
 
 PURPOSE: Final = "credentials"
 _FILE: Final = "credentials.jsonl"
 
 
-class Credentials:
-    """The file with the credentials of one run: its directory, and then a line for each value."""
+@contextmanager
+def credentials_kept(run_dir: Path) -> Iterator[None]:
+    """Write each credential to a file as soon as it is known. Raises OSError.
 
-    def __init__(self, run_dir: Path) -> None:
-        """Create the file. Raises OSError."""
-        self._run_dir = run_dir
-        self._left = ExitStack()
-        self._file = self._left.enter_context(temporary_folder(PURPOSE)) / _FILE
-        self._file.write_text(json.dumps(str(run_dir.resolve())) + "\n")
-        self._written: set[str] = set()
-        self.update()
+    The first line has the run's directory.
+    """
 
-    def update(self) -> None:
-        """Add the values that have become known since the last call. Raises OSError."""
-        labels = originals.found(self._run_dir).labels | masking.known_values()
-        if new := labels.keys() - self._written:
-            with self._file.open("a") as file:
-                file.writelines(json.dumps([value, labels[value]]) + "\n" for value in new)
-            self._written |= new
+    def note(value: str, label: str) -> None:
+        with suppress(OSError), file.open("a") as lines:
+            lines.write(json.dumps([value, label]) + "\n")
 
-    def remove(self) -> None:
-        """Remove the file."""
-        self._left.close()
+    with ExitStack() as cleanup:
+        place = MEMORY if os.access(MEMORY, os.W_OK) else None
+        file = cleanup.enter_context(temporary_folder(PURPOSE, place)) / _FILE
+        file.write_text(json.dumps(str(run_dir.resolve())) + "\n")
+        found = originals.found(run_dir)
+        for listeners in (masking.listeners, found.listeners):
+            listeners.append(note)
+            cleanup.callback(listeners.remove, note)
+        for value, label in (found.labels | masking.known_values()).items():
+            note(value, label)
+        yield
 
 
 @contextmanager

@@ -6,7 +6,7 @@ operations and injects the faults in between.
 
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, cast
 
@@ -15,13 +15,13 @@ import msgspec
 from labrys.checkers.run._preload import Preloaded
 from labrys.control._messaging.first_requests import send_first_requests
 from labrys.control._own_errors.watch import ErrorWatch
-from labrys.control._secrets.masking import Masker
+from labrys.control._secrets.variables import learn_inherited
 from labrys.control.clients.guarded import assert_has
 from labrys.control.environments.base import on_nodes, side_by_side
 from labrys.control.environments.node_variables import installing
 from labrys.control.heal.leftovers import remove_leftovers
 from labrys.control.judging._rules.remarks import Awaited, Remark
-from labrys.control.nemesis.ledger import Ledger, read_ledger
+from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.nemesis import Nemesis
 from labrys.control.run._deployment.patience import Patience
 from labrys.control.run._deployment.paused import Paused
@@ -46,7 +46,7 @@ from labrys.control.store import dead_runs
 from labrys.control.store._files import originals
 from labrys.control.store._files.masked_logs import Mirror, store_logs
 from labrys.control.store.run_directory import RunDirectory
-from labrys.control.systems._roles.stack import Stack
+from labrys.control.systems._roles.stack import Stack, parts_of
 from labrys.control.systems.own_file import _unused_command, place_of
 from labrys.control.systems.process_system import Access, ProcessSystem
 from labrys.control.temporary import remove_left_folders
@@ -98,8 +98,8 @@ class Deployment:
         self._capture = PacketCapture(scenario.backend, stage.system, self._tell)
         self._resources = ResourceWatch(stage, directory.path, lambda: self._ledger._active)
         self.transcriber = Transcriber(stage, scenario.spec, directory.path)
-        self._mirror = Mirror(directory.path, self._note_credentials)
-        self._credentials: dead_runs.Credentials | None = None
+        self._mirror = Mirror(directory.path)
+        self._until_end = ExitStack()
         self._is_harmed_by_text = False
         self._has_booted = False
         self._began_at = time.time()
@@ -137,13 +137,7 @@ class Deployment:
         stage, seed = self.stage, scenario.spec.seed
         assert seed is not None, "only a resolved spec can be run"
         self.scenario, self._directory = scenario, directory
-        self._ledger = Ledger(
-            directory.ledger,
-            stage.clock_ns,
-            is_durable=stage.is_real,
-            masker=Masker(found=originals.found(directory.path)),
-            place_of_original=originals.new_place,
-        )
+        self._ledger = directory._new_ledger(stage.clock_ns, is_durable=stage.is_real)
         lengths = self._log_files.lengths if stage.is_real else None
         self.nemesis = Nemesis(stage.packages, self._ledger, stream(seed, "nemesis"), lengths)
 
@@ -177,7 +171,7 @@ class Deployment:
         remove_leftovers(scenario.spec.env, self._tell)
         _remove_left_folders(has_healed=scenario.backend.uses_docker)
         if self.stage.is_real and not scenario.backend.shares_files:  # Its nodes outlive a kill.
-            self._credentials = dead_runs.Credentials(self._directory.path)
+            self._until_end.enter_context(dead_runs.credentials_kept(self._directory.path))
         env.provision()
         if self.gates is not None:
             self.gates.start()
@@ -191,7 +185,8 @@ class Deployment:
         finally:  # The error of a script may quote a secret file.
             learn_secrets_of(system)
         if self.stage.is_real:
-            self._note_credentials()
+            if any(part._has_client_command() for part in parts_of(system)):
+                learn_inherited()
             self._mirror.begin()
         self._log_files.begin(originals.folder_of(self._directory.path))
         if scenario.spec.capture_packets:
@@ -372,7 +367,7 @@ class Deployment:
             self._capture.end()
         with step("collect logs"):
             on_nodes(env.nodes, self._collect_logs)
-        with step("store the logs"):
+        with step("store the log files"):
             self._mirror.end()
             self._log_files.complete(originals.folder_of(self._directory.path))
         with step("store the logs"):
@@ -385,8 +380,7 @@ class Deployment:
         with step("internal error"):
             self._own_errors.stop()
         self._ledger.close()
-        if self._credentials is not None:
-            self._credentials.remove()
+        self._until_end.close()
 
     def keep_evidence(self) -> None:
         """Store the transcript, and then the data without the values that it has revealed."""
@@ -413,10 +407,6 @@ class Deployment:
         for each in (folder, self._directory.node(node)):
             each.mkdir(parents=True, exist_ok=True)
         self.stage.env.collect_logs(node, folder)
-
-    def _note_credentials(self) -> None:
-        if self._credentials is not None:
-            self._credentials.update()
 
 
 @cache

@@ -39,6 +39,7 @@ from labrys.control.run._diagnostics.node_files import (
 )
 from labrys.control.run._diagnostics.on_node import run_module
 from labrys.control.run._diagnostics.tested import files_read_by
+from labrys.control.run._diagnostics.users_files import IGNORED, users_files
 from labrys.control.store._files import originals
 from labrys.control.store._files.kept_data import DATA, NOTE, KeptData, KeptNode, LeftOut
 from labrys.control.systems._roles.stack import parts_of
@@ -52,6 +53,7 @@ _WITHIN_S: Final = 20.0
 """How long the answer of a node may take."""
 _LISTED_MAX: Final = 100
 _SECRET: Final = "a secret"
+_WITHHELD: Final = (_SECRET, UNCHANGED, IGNORED)
 _PASSED_MAX: Final = 8
 """How many times the limit may be read past in a stream of files."""
 
@@ -77,6 +79,7 @@ class DataCopies:
         self._room_bytes = round(system.keeps_data_mib * 2**20)
         self._copies: dict[str, Copy | str] = {}
         """By node; a text says why there is none."""
+        self._folders: dict[str, str] = {}
         if not self._room_bytes:
             return
         keeping = [part for part in parts_of(system) if isinstance(part, KeepsData)]
@@ -98,9 +101,9 @@ class DataCopies:
             return
         folder = run_dir / DATA
         found = originals.found(run_dir)
-        given = _by_size(files_read_by(self._system))
+        read = files_read_by(self._system)
         nodes = {
-            node: _written(_publishable(copy, given, found), folder / node)
+            node: _written(_publishable(copy, self._folders[node], read, found), folder / node)
             if isinstance(copy, Copy)
             else KeptNode(problem=copy)
             for node, copy in self._copies.items()
@@ -122,7 +125,7 @@ class DataCopies:
     def _read(self, node: str) -> Copy:
         system, env = self._system, self._system.env
         assert isinstance(system, KeepsData), "it has a data_dir"
-        folder = str(system.data_dir(node))
+        folder = self._folders[node] = str(system.data_dir(node))
         until_s = time.monotonic() + _READ_S
         if self._backend.is_simulated:
             from labrys.control.sim.base_environment import simulated
@@ -196,15 +199,9 @@ def _streamed(
             return
 
 
-def _by_size(files: Iterable[str]) -> dict[int, list[Path]]:
-    found: dict[int, list[Path]] = {}
-    for file in filter(os.path.isfile, files):
-        found.setdefault(os.path.getsize(file), []).append(Path(file))
-    return found
-
-
-def _publishable(copy: Copy, given: dict[int, list[Path]], found: Found) -> Copy:
-    """Leave out secrets, and copies of the user's files, which are `given` by their size."""
+def _publishable(copy: Copy, folder: str, read: Iterable[str], found: Found) -> Copy:
+    """Leave out secrets and the user's own files. For the arguments, see `users_files`."""
+    own = users_files(copy.files, folder, read)
     masker = masking.Masker(found=found)
     kept = Copy({}, [(masker.text(path), size, why) for path, size, why in copy.left_out])
     for path, content in copy.files.items():
@@ -212,17 +209,11 @@ def _publishable(copy: Copy, given: dict[int, list[Path]], found: Found) -> Copy
         has_credential = shown != path or masking.is_revealing(path, io.BytesIO(data), found)
         if has_secret_name(path) or is_private_key(data) or has_credential:
             kept.left_out.append((shown, len(data), _SECRET))
-        elif data and any(_has_content(file, data) for file in given.get(len(data), ())):
-            kept.left_out.append((path, len(data), UNCHANGED))
+        elif path in own:
+            kept.left_out.append((path, len(data), own[path]))
         else:
             kept.files[path] = content
     return kept
-
-
-def _has_content(file: Path, data: bytes) -> bool:
-    with suppress(OSError):
-        return file.read_bytes() == data
-    return False
 
 
 def _written(copy: Copy, folder: Path) -> KeptNode:
@@ -246,7 +237,7 @@ def _written(copy: Copy, folder: Path) -> KeptNode:
         left_out=tuple(LeftOut(_printable(path), size, why) for path, size, why in largest),
         left_out_files=len(copy.left_out),
         left_out_size=sum(size for _, size, _ in copy.left_out),
-        withheld_size=sum(size for _, size, why in copy.left_out if why in (_SECRET, UNCHANGED)),
+        withheld_size=sum(size for _, size, why in copy.left_out if why in _WITHHELD),
     )
 
 

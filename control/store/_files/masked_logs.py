@@ -3,7 +3,6 @@
 import shutil
 import threading
 import time
-from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -62,8 +61,7 @@ class Mirror:
     when it issues it. If a credential becomes known later, the files that have it are copied again.
     """
 
-    def __init__(self, run_dir: Path, on_look: Callable[[], None] = lambda: None) -> None:
-        self._on_look = on_look
+    def __init__(self, run_dir: Path) -> None:
         self._run_dir = run_dir
         self._source = originals.folder_of(run_dir)
         self._masker = masking.Masker(found=originals.found(run_dir))
@@ -110,7 +108,6 @@ class Mirror:
         while not self._ended.wait(rest_s):
             began_s = time.thread_time()
             with suppress(OSError):  # The tear-down copies everything again, and reports errors.
-                self._on_look()
                 self.look()
             rest_s = max(_EVERY_S, _REST * (time.thread_time() - began_s))
 

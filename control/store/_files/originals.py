@@ -32,7 +32,8 @@ class _Private:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self._found = Found(self._note)
+        self._found = Found()
+        self._found.listeners.append(self._note)
         self._read_bytes = 0
         self._lock = threading.Lock()
 
@@ -70,6 +71,16 @@ def kept(run_dir: Path) -> Iterator[None]:
         _runs[run_dir] = _Private(folder)
         cleanup.callback(_runs.pop, run_dir)
         yield
+
+
+@contextmanager
+def sharing_known(run_dir: Path) -> Iterator[None]:
+    """Count the credentials that become known as found, which forked processes learn too."""
+    masking.listeners.append(add := found(run_dir).add)
+    try:
+        yield
+    finally:
+        masking.listeners.remove(add)
 
 
 def folder_of(run_dir: Path) -> Path:

@@ -4,6 +4,7 @@ import os
 import random
 import shutil
 import subprocess
+import sys
 import time
 import zipfile
 from pathlib import Path
@@ -13,11 +14,23 @@ from tests.containers.engine import node_image
 from tests.control.secrets.test_no_leaks import files_with
 from tests.whole_runs import LABRYS, eventually, labrys
 
+from labrys.control.store import dead_runs
+
 pytestmark = pytest.mark.integration
 
 TEST = ("test", "--system", "./chatty.py", "--seed", "1", "--rate", "30")
 SIM = pytest.param("sim", marks=pytest.mark.integration(needs="simulator"))
 NETNS = pytest.param("netns", marks=pytest.mark.integration(needs="netns"))
+
+BY_HAND = """
+import os, pytest
+
+@pytest.mark.labrys(system="./chatty.py", env="%s")
+def test_it(cluster):
+    client = cluster.client("n1")
+    client.invoke("greet", {}, key=os.environ["SHOP_VISITOR"])
+    client.invoke("is_silent", {}, key=os.environ["SHOP_VISITOR"])
+"""
 
 
 @pytest.fixture(autouse=True)
@@ -73,6 +86,17 @@ def test_a_whole_run_has_no_secret_and_can_be_checked(env):
     assert env != "sim" or "identical to" in labrys("replay", "latest").stdout
 
 
+@pytest.mark.parametrize("env", [SIM, NETNS])
+def test_a_test_with_the_fixture_has_no_secret(env, monkeypatch):
+    monkeypatch.setenv("SHOP_VISITOR", "DUMMY-visitor-7")
+    Path("test_shop.py").write_text(BY_HAND % env)
+    words = [sys.executable, "-m", "pytest", "--disable-plugin-autoload", "-p", "labrys"]
+    done = subprocess.run(words, capture_output=True, text=True, check=False)
+    assert "is_silent" in done.stdout
+    assert ("[masked:SHOP_VISITOR]" in log(), "issued [masked:" in log()) == (True, True)
+    assert leaks() == []
+
+
 @pytest.mark.fresh_interpreter
 @pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.nightly) for n in (1, 2))])
 @pytest.mark.parametrize("env", [SIM, NETNS])
@@ -109,6 +133,7 @@ def test_heal_masks_the_logs_of_containers_without_the_variables_of_their_run(mo
     assert labrys("heal").returncode == 0
     assert ("[masked:SHOP_TOKEN]" in log(), leaks()) == (True, [])
     assert files_with(b"DUMMY", os.environ["TMPDIR"]) == []
+    assert dead_runs._credentials_of(Path("runs/latest")) is None
 
 
 def test_an_env_file_that_is_not_text_stops_only_commands_that_need_it():

@@ -3,14 +3,17 @@
 import json
 import struct
 import subprocess
+from contextlib import nullcontext
 
 import pytest
 
 from labrys.checkers.fault import FaultStage
-from labrys.control._secrets import masking
+from labrys.control._secrets import masking, sources
 from labrys.control._secrets.masking import Masker
 from labrys.control._secrets.sources import stored_form
 from labrys.control.nemesis.ledger import Ledger, read_ledger
+from labrys.control.run._diagnostics.node_files import Content
+from labrys.control.run._diagnostics.users_files import IGNORED, users_files
 from labrys.control.store import dead_runs
 from labrys.control.store._files import originals
 from labrys.control.store._files.masked_logs import Mirror, store_logs
@@ -49,7 +52,8 @@ def private(tmp_path):
     ],
 )
 def test_a_credential_in_a_source_is_masked(line):
-    assert b"DUMMY" not in (stored := stored_form(line.encode()))
+    stored = stored_form(line.encode())
+    assert b"DUMMY" not in stored
     compile(stored, "stored", "exec")
 
 
@@ -82,6 +86,31 @@ def test_ignored_and_secret_sources_are_not_stored(has_git, tmp_path, monkeypatc
         monkeypatch.setenv("PATH", str(tmp_path))
     files = [tmp_path / name for name in (*names, "link.py")]
     assert storable(files, tmp_path) == [tmp_path / "db.py"]
+
+
+@pytest.mark.integration
+def test_the_sources_of_an_earlier_run_are_stored_again(tmp_path):
+    subprocess.run(["git", "init", "-q", tmp_path], check=True)
+    for name in (".gitignore", "test.yaml", "tested.json", "system.py"):
+        (tmp_path / name).write_text("*\n")
+    assert storable([tmp_path / "system.py"], tmp_path) == [tmp_path / "system.py"]
+
+
+@pytest.mark.integration
+def test_data_that_has_grown_from_an_ignored_file_is_not_stored(tmp_path, monkeypatch):
+    subprocess.run(["git", "init", "-q", tmp_path], check=True)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sources, "mounted", {tmp_path / "mine"})
+    (tmp_path / ".gitignore").write_text("*.db\n")
+    for name in ("mine/mounted.db", "mine/tracked", "read.db", "data/copied.db", "data/alike.db"):
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text("Ann")
+    changed = dict.fromkeys(("mounted.db", "tracked", "read.db", "alike.db", "new.db"), b"Bob, Ann")
+    files = {
+        name: Content(it, 0o644) for name, it in (changed | {"copied.db": b"Ann, Bob"}).items()
+    }
+    found = users_files(files, "/srv/data", [str(tmp_path / "read.db")])
+    assert found == dict.fromkeys(("mounted.db", "read.db", "copied.db"), IGNORED)
 
 
 def test_the_mirror_copies_whole_lines_and_masks_again_what_it_learns_later(tmp_path, private):
@@ -136,14 +165,11 @@ def test_a_value_that_spans_packets_is_overwritten(tmp_path):
 @pytest.mark.parametrize("is_known", [True, False])
 def test_the_logs_of_a_dead_run_are_saved_only_with_its_credentials(is_known, tmp_path):
     (tmp_path / "test.yaml").write_text("# labrys 0.6.0, format 1\n")
-    masking.learn({"A_TOKEN": TOKEN})
-    credentials = dead_runs.Credentials(tmp_path)
-    masking.adopt({})
-    if not is_known:
-        credentials.remove()
-    with dead_runs.saved_logs(tmp_path) as nodes:
-        (nodes / "n1").mkdir()
-        (nodes / "n1/log").write_text(json.dumps(TOKEN))
-    credentials.remove()
+    with dead_runs.credentials_kept(tmp_path) if is_known else nullcontext():
+        masking.learn({"A_TOKEN": TOKEN})
+        masking.adopt({})
+        with dead_runs.saved_logs(tmp_path) as nodes:
+            (nodes / "n1").mkdir()
+            (nodes / "n1/log").write_text(json.dumps(TOKEN))
     expected = '"[masked:A_TOKEN]"' if is_known else "labrys: lines may be missing here: "
     assert (tmp_path / "nodes/n1/log").read_text().startswith(expected)

@@ -16,6 +16,7 @@ from labrys.control.heal import docker
 from labrys.control.heal.command import close_ledgers
 from labrys.control.nemesis.ledger import Ledger, in_force, read_ledger
 from labrys.control.report.page import write_report
+from labrys.control.store.dead_runs import credentials_kept
 from labrys.control.store.run_directory import RunDirectory
 
 pytestmark = pytest.mark.integration
@@ -132,6 +133,7 @@ def test_heal_saves_logs_only_into_the_run(run, monkeypatch, link, name, target)
     (run / name).parent.mkdir(parents=True, exist_ok=True)
     link(Path(target).absolute(), run / name)
     leftover = SimpleNamespace(containers=[SimpleNamespace(labels={engine.NODE: "n1"})])
-    assert docker._save_logs(leftover, run) == []
+    with credentials_kept(run):
+        assert docker._save_logs(leftover, run) == []
     assert outside() == {"notes": "mine"}
     assert (run / "nodes/n1/log").read_text() == "saved"
