@@ -111,7 +111,9 @@ def original(run_dir: Path, file: Path) -> Path:
 
 def files_in(run_dir: Path, folder: Path) -> list[Path]:
     """Return the files in a folder of a run by name, each in its unmasked form if that is kept."""
-    return sorted(file for file in original(run_dir, folder).glob("*") if file.is_file())
+    stored = (file for file in folder.glob("*") if masking.MARK not in file.name)
+    files = {file.name: file for file in (*stored, *original(run_dir, folder).glob("*"))}
+    return [files[name] for name in sorted(files) if files[name].is_file()]
 
 
 def note_change(run_dir: Path) -> None:

@@ -1,6 +1,7 @@
 """An environment for whole-lifecycle tests that needs nothing: loopback addresses, no isolation."""
 
 import os
+import shutil
 import subprocess
 import sys
 from collections.abc import Callable, Mapping
@@ -64,6 +65,8 @@ class LoopbackEnvironment:
 
     def collect_logs(self, node: str, into: Path) -> None:
         self._called("collect_logs")
+        if into != Path(self.log_dir(node)):
+            shutil.copytree(self.log_dir(node), into, dirs_exist_ok=True)
 
     def destroy(self) -> None:
         self._called("destroy")
