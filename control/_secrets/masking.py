@@ -9,7 +9,7 @@ the test is shrunk. Checkers see no labels at all; see `store/_files/originals.p
 """
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from functools import lru_cache, partial
 from typing import IO, Any, Final
 
@@ -77,7 +77,7 @@ _labels: dict[str, str] = {}
 _visible: dict[str, str] = {}
 """The same for those that are part of a public text, whose labels an earlier run may have."""
 _public: set[str] = set()
-_examined: set[tuple[str, str]] = set()
+_examined: set[Hashable] = set()
 _version = 0
 """Counts the changes of `_labels`. Another thread may be building a pattern during one."""
 listeners: list[Callable[[str, str], None]] = []
@@ -94,6 +94,13 @@ def learn(variables: Mapping[str, object]) -> None:
             for line in credential.splitlines():  # a log may put a time before each of them
                 if not line.startswith("-----"):
                     learn_value(name, line.strip())
+
+
+def is_new(source: Hashable) -> bool:
+    """Whether a source of credentials is still to be examined. It no longer is after this call."""
+    was_examined = source in _examined
+    _examined.add(source)
+    return not was_examined
 
 
 def learn_value(name: str, value: str) -> None:

@@ -7,6 +7,7 @@ stays visible, because the reader has to send it again.
 
 import re
 from collections.abc import Collection, Iterator, Sequence
+from functools import lru_cache
 from typing import Final
 
 from labrys.control._secrets import masking
@@ -40,7 +41,8 @@ _UNQUOTED: Final = (
 )
 """Each matches a name and its value: in JSON, a form, a script, SQL or a Redis command."""
 _NO_SECRET: Final = re.compile(r"(?i)true|false|yes|no|on|off|none|null|\d{1,3}|\$\{?[A-Z_]+\}?")
-_SIGN: Final = re.compile(rb"auth|cookie|token|secret|pass|session|credential|[_-]key|apikey")
+_SIGNS: Final = b"auth cookie token secret pass session credential _key -key apikey".split()
+_SHAPE_BYTES_MAX: Final = 500
 _COUNT: Final = re.compile(r"(?i)[_-]per[_-]key$")
 _SCHEME: Final = re.compile(r"(?i)(?:bearer|basic|token|digest) +")
 _OF_LOGIN: Final = re.compile(r"(?i)auth|session|cookie|pass|pw|dsn|token|secret|credential")
@@ -151,12 +153,13 @@ def _is_secret(name: str, value: str) -> bool:
 
 def watch(data: bytes, found: Found) -> None:
     """Add the generated credentials in a request or a response to those that a run has found."""
-    if not _SIGN.search(data.lower()):
+    is_short = len(data) <= _SHAPE_BYTES_MAX  # Short messages differ mostly in their digits.
+    if not (_shape_has_sign(data.translate(None, b"0123456789")) if is_short else _has_sign(data)):
         return
     for line in data.decode(errors="replace").splitlines():
         name, is_header, value = re.sub(r"(?i)^set-(cookie: [^;]*).*", r"\1", line).partition(": ")
         is_old = value.rpartition(" ")[2].rpartition("=")[2] in found.labels and " " not in name
-        if not is_old and _SIGN.search(line.lower().encode()) and random_parts(line):
+        if not is_old and _has_sign(line.encode()) and random_parts(masking.with_labels(line)):
             secrets = Secrets(found=found)
             if is_header and re.fullmatch(r"[\w-]+", name):
                 secrets.header(name, value)
@@ -167,7 +170,14 @@ def watch(data: bytes, found: Found) -> None:
 
 def watch_action(words: Sequence[str], found: Found, *, is_command: bool) -> None:
     """Do the same for a command or a script, whose credentials the system may have made up."""
-    if _SIGN.search(" ".join(words).lower().encode(errors="replace")):
+    if _has_sign(" ".join(words).encode(errors="replace")):
         secrets = Secrets(found=found)
         list(secrets.command(words) if is_command else map(secrets.text, words))
         found.update({v: it for v, it in secrets.found().items() if random_parts(v)})
+
+
+def _has_sign(data: bytes) -> bool:
+    return any(map(data.lower().__contains__, _SIGNS))
+
+
+_shape_has_sign = lru_cache(maxsize=1024)(_has_sign)

@@ -50,7 +50,11 @@ def learn_own_code(code: Sequence[Path], read: Iterable[str]) -> None:
 
     The rest of their text stays visible, because the test needs its values on every machine.
     """
-    files = [file for file in map(Path, sorted(read)) if "site-packages" not in file.parts]
+    paths = [path for path in sorted(read) if "/site-packages/" not in path]
+    versions = tuple(map(_version_of, (*code, *paths)))
+    if not masking.is_new((tuple(code), versions, tuple(os.environb.items()))):
+        return  # A hunt resolves its spec many times for each seed.
+    files = [*map(Path, paths)]
     imported = [_source_of(file) for file in files if file.suffix in (".py", ".pyc")]
     tops = {file.parent for file in code}
     for file in (*code, *(file for file in imported if not tops.isdisjoint(file.parents))):
@@ -125,6 +129,13 @@ def _learn_variables(file: Path) -> None:
     masking.learn(env_file.read(file))
     for name, value in env_file.every_reading(file):
         masking.learn({name: value})
+
+
+def _version_of(file: str | Path) -> tuple[object, ...]:
+    with suppress(OSError, ValueError):
+        facts = os.stat(file)
+        return file, facts.st_mtime_ns, facts.st_size
+    return (file,)
 
 
 def _source_of(file: Path) -> Path:

@@ -7,6 +7,7 @@ import os
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import cache
 from typing import Final
 
 from labrys.control._secrets import variables
@@ -37,7 +38,7 @@ def for_node(script: str = "") -> dict[str, str]:
         name: os.environ[name]
         for name in os.environ
         if name in variables.named
-        or (_OF_ANY_PROGRAM.fullmatch(name) and not is_secret_name(name))
+        or _is_of_any_program(name)
         or (_installations and _is_of_installers(name))
     }
 
@@ -54,5 +55,11 @@ def installing() -> Iterator[None]:
         _installations.pop()
 
 
+@cache
+def _is_of_any_program(name: str) -> bool:
+    return _OF_ANY_PROGRAM.fullmatch(name) is not None and not is_secret_name(name)
+
+
+@cache
 def _is_of_installers(name: str) -> bool:
     return _OF_INSTALLERS.fullmatch(name) is not None and not is_secret_name(name)

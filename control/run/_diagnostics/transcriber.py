@@ -41,6 +41,7 @@ class Transcriber:
         self._traffic: Traffic = self._world._traffic if self._world else Traffic(stage.clock_ns)
         self._found = originals.found(run_dir)
         self._traffic.on_data = lambda data: requests.watch(data, self._found)
+        self._examined: set[tuple[str, ...]] = set()
         self._actions: list[Action] = []
         self._later_starts: list[Action] = []
         self._commands: dict[str, tuple[str, ...]] = {}
@@ -126,6 +127,9 @@ class Transcriber:
     def _learn(self, kind: str, words: Iterable[str]) -> None:
         """Learn the variables and credentials of an action, before a node has them."""
         action = tuple(map(str, words))
+        if action in self._examined and not isinstance(words, Mapping):
+            return
+        self._examined.add(action)
         learn_named(" ".join(action))
         requests.watch_action(action, self._found, is_command=kind in ("start", "image"))
         if not backend_of(self._spec.env).shares_files:
