@@ -41,7 +41,7 @@ endif
 endif
 
 .PHONY: demo check test integration collected lint lint-kernel types layers quick nightly lowest guest \
-	docs tools chromium compose actionlint base-image clean
+	docs tools chromium sshd compose actionlint base-image clean
 
 # `test-stamp` stands for the test dependencies, and `stamp` for the development tools too. They are
 # remade whenever the dependencies or the extension change; an interrupted installation leaves no stamp.
@@ -149,7 +149,7 @@ layers: $(VENV)/stamp
 	cd typings && ../$(BIN)/lint-imports ../.importlinter --cache-dir ../.import_linter_cache
 
 # Installs the programs that some integration tests need. No other target installs outside $(VENV).
-tools: chromium compose actionlint base-image
+tools: chromium sshd compose actionlint base-image
 
 # The browser tests need Chromium. Only root can install it.
 chromium:
@@ -162,6 +162,16 @@ chromium:
 			echo "make: it could not be installed; see above" >&2; \
 	else echo "make: no Chromium for the browser tests: apt-get install chromium" >&2; \
 	fi >/dev/null
+
+# The SSH tests start their own servers. Debian's is only unpacked, so that no daemon is started or
+# enabled. Only root can install the client.
+sshd: $(VENV)/stamp
+	@if ! command -v ssh && [ "$$(id -u)" = 0 ] && command -v apt-get; then \
+		{ apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qq -y \
+			--no-install-recommends openssh-client; } >&2 || \
+			echo "make: OpenSSH's client could not be installed; see above" >&2; \
+	fi >/dev/null
+	@$(BIN)/python -m tests.sshd_program
 
 # The tests of compose files need Compose v2. If the machine has none, that of conda-forge is put into
 # the cache of labrys, and a link to it into $(VENV).

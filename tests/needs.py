@@ -5,6 +5,7 @@ from collections.abc import Callable
 from functools import cache
 
 import pytest
+from tests import sshd_program
 from tests.checkers import corpus
 
 from labrys.control.disks import layer
@@ -49,6 +50,7 @@ _PROBES: dict[str, Callable[[], str | None]] = {
     "netns": netns.probe,
     "simulated-containers": lambda: obstacle("native") or simulated_containers.obstacle(),
     "simulator": simulator.obstacle,
+    "sshd": sshd_program.obstacle,
 }
 
 

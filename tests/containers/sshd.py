@@ -56,20 +56,26 @@ class Hosts:
     def leftovers(self, node: str) -> str:
         """What runs left on a host, in words; empty if nothing."""
         script = """\
-for table in filter mangle; do iptables -w 5 -t $table -S | grep LABRYS; done
-ls -d /run/labrys.lock /var/log/labrys 2>/dev/null
-ls -A /var/lib/labrys 2>/dev/null
-grep ' /var/lib/labrys/' /proc/mounts
+ls -d /run/labrys.lock /var/lib/labrys-run 2>/dev/null
+grep -e ' /var/lib/labrys-run/' -e ^labrys-disk /proc/mounts
 for file in /proc/[0-9]*/cmdline; do
-    tr '\\0' ' ' <$file 2>/dev/null | grep -E 'labrys[.]node|delayer[.]py'
+    tr '\\0' ' ' <$file 2>/dev/null | grep -E 'labrys[.]node|(delayer|flapper)[.]py'
 done
 exit 0
 """
-        return check(node, "looking for leftovers", self.machines.run(node, script))
+        return self.rules(node) + self.run(node, script)
+
+    def rules(self, node: str) -> str:
+        """The iptables chains of labrys on a host, and their rules."""
+        script = "for table in filter mangle; do iptables -w 5 -t $table -S; done | grep LABRYS; :"
+        return self.run(node, script)
+
+    def run(self, node: str, script: str) -> str:
+        """Return the output of a script that must succeed. It does not need the network."""
+        return check(node, "a script of the test", self.machines.run(node, script))
 
     def _start(self, node: str) -> str:
         self.machines.upload(node, {"authorized_keys": self.public_key.encode()})
         place = f"{self.machines.home(node)}/authorized_keys"
         script = f"{_START}mv {place} /root/.ssh/authorized_keys\nchmod 600 /root/.ssh/*\n"
-        script += "rmdir /var/log/labrys\n"
         return check(node, "starting sshd", self.machines.run(node, script))

@@ -32,6 +32,8 @@ def main() -> None:
     if lock is None and there is None:  # another process is about to write it
         time.sleep(0.5)
         there = _read(path)
+    if there is None and lock is not None and os.fstat(lock).st_size:
+        sys.exit(f"{path} was not written by labrys, which needs that name; move the file away")
     if there is None and wish["only_if_there"]:
         if lock is not None:
             os.unlink(path)

@@ -5,6 +5,7 @@ import re
 
 from labrys.control.environments.base import Environment, check, rule_addresses
 from labrys.control.nemesis.network.chain import Chain
+from labrys.control.nemesis.network.lifeline import spared_ports
 from labrys.control.nemesis.network.net import Counters
 
 _END = re.compile(r"([0-9.]+)\]?:(\d+)")
@@ -30,11 +31,13 @@ class SilentChain:
         nodes = rule_addresses(self._env)
         listing = self._env.run(node, "ss -H -n -t state established")
         lines = check(node, "listing connections with ss (iproute2)", listing).splitlines()
+        spared = spared_ports(self._env)
         connections = [
             ends
             for ends in map(_END.findall, lines)
             if len(ends) == 2 and nodes.get(ends[1][0], node) != node
             if frozenset(ends) not in self._silent
+            if not any(int(port) in spared for _, port in ends)
         ]
         if not connections:
             return
@@ -43,8 +46,7 @@ class SilentChain:
         peer = self._chosen[node] = nodes[far[0]]
         for receiver, (address, port), (_, own_port) in ((node, far, near), (peer, near, far)):
             rule = f"-s {address} -p tcp --sport {port} --dport {own_port} -j DROP"
-            script = f"{self.chain.iptables} -A {self.chain.name} {rule}"
-            check(receiver, "silencing a connection", self._env.run(receiver, script))
+            self.chain.append(receiver, rule)
 
     def clear(self, node: str) -> Counters:
         """Return the connection that the last fault has silenced."""

@@ -143,6 +143,15 @@ def test_a_lock_that_was_removed_is_not_taken_for_the_new_one(start: Start, tmp_
     assert start("b").answer() == {"taken": True}
 
 
+@pytest.mark.parametrize("only_if_there", [False, True])
+def test_a_file_of_the_user_in_its_place_stays(
+    start: Start, tmp_path: Path, only_if_there: bool
+) -> None:
+    (tmp_path / "lock").write_text("4711\n")
+    assert start("a", only_if_there=only_if_there).popen.wait(60) == 1
+    assert (tmp_path / "lock").read_text() == "4711\n"
+
+
 def test_what_the_scripts_start_does_not_hold_the_lock(start: Start) -> None:
     first = start("a")
     first.answer()

@@ -6,12 +6,20 @@ import msgspec
 import paramiko
 import pytest
 
+from labrys.control.environments.ssh import openssh
 from labrys.control.environments.ssh.config import destination
 from labrys.control.environments.ssh.known_hosts import known_keys
 
 pytestmark = pytest.mark.integration
 
 OLD, NEW = paramiko.ECDSAKey.generate(), paramiko.ECDSAKey.generate()
+
+
+@pytest.fixture(autouse=True)
+def without_configuration(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """An empty home, on a machine without OpenSSH's client."""
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setattr(openssh, "is_installed", lambda: False)
 
 
 @pytest.mark.parametrize(
@@ -35,7 +43,7 @@ def test_all_lines_about_a_host_count(
         lines = lines.replace(word, f"{key.get_name()} {key.get_base64()}")
     file = tmp_path / "known_hosts"
     file.write_text(lines)
-    to = destination("db1", paramiko.SSHConfig())
+    to = destination("db1")
     to = msgspec.structs.replace(to, known_hosts=(str(file), "/missing"))
     assert known_keys(to) == known
 
@@ -43,5 +51,5 @@ def test_all_lines_about_a_host_count(
 def test_a_port_is_no_pattern(tmp_path: Path) -> None:
     file = tmp_path / "known_hosts"
     file.write_text(f"[db1]:2222 {NEW.get_name()} {NEW.get_base64()}\n")
-    to = destination("db1:2222", paramiko.SSHConfig())
+    to = destination("db1:2222")
     assert known_keys(msgspec.structs.replace(to, known_hosts=(str(file),))) == [NEW]

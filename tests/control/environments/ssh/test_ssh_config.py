@@ -1,15 +1,14 @@
 """What the user's ssh configuration and the spec say of hosts."""
 
 import getpass
-import os
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from labrys.control.environments.ssh import config as ssh_config
 from labrys.control.environments.ssh import environment as ssh
-from labrys.control.environments.ssh.config import Destination, destination, read_config
+from labrys.control.environments.ssh import openssh
+from labrys.control.environments.ssh.config import Destination, destination
 from labrys.control.environments.ssh.environment import SshEnvironment
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.spec.spec import read_spec, rerun_command, resolve, to_yaml
@@ -17,7 +16,8 @@ from labrys.control.spec.spec import read_spec, rerun_command, resolve, to_yaml
 
 @pytest.fixture(autouse=True)
 def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A home of our own, with an empty ~/.ssh."""
+    """A home of our own, with an empty ~/.ssh, on a machine without OpenSSH's client."""
+    monkeypatch.setattr(openssh, "is_installed", lambda: False)
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
     (tmp_path / ".ssh").mkdir()
@@ -26,14 +26,14 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def written(home: Path, text: str, host: str = "n1") -> Destination:
     (home / ".ssh" / "config").write_text(text)
-    return destination(host, read_config())
+    return destination(host)
 
 
 class TestDestination:
     def test_without_a_configuration_a_host_is_what_it_is_called(self, home: Path) -> None:
-        found = destination("n1", read_config())
+        found = destination("n1")
         assert (found.hostname, found.port, found.user) == ("n1", 22, getpass.getuser())
-        assert (found.keys, found.is_only_keys, found.jumps, found.command) == ((), False, (), None)
+        assert (found.keys, found.is_only_keys, found.jumps) == ((), False, ())
         assert found.known_as == "n1"
         assert found.known_hosts[0] == str(home / ".ssh" / "known_hosts")
 
@@ -58,21 +58,11 @@ class TestDestination:
         assert found.known_hosts[:2] == (str(home / "one"), "/two")
 
     def test_hosts_on_the_way(self, home: Path) -> None:
-        text = "Host n1\n  ProxyJump gate,me@inner:99\nHost n2\n  ProxyCommand nc %h %p\n"
+        text = "Host n1\n  ProxyJump gate,me@inner:99\n"
         assert written(home, text).jumps == ("gate", "me@inner:99")
-        assert written(home, text, "n2").command == "nc n2 22"
-        none = "Host n1\n  ProxyJump none\n  ProxyCommand none\n"
-        assert (written(home, none).jumps, written(home, none).command) == ((), None)
-        hop = destination("me@inner:99", read_config())
+        assert written(home, "Host n1\n  ProxyJump none\n  ProxyCommand none\n").jumps == ()
+        hop = destination("me@inner:99")
         assert (hop.user, hop.hostname, hop.port) == ("me", "inner", 99)
-
-    def test_included_files_count_where_they_are_named(self, home: Path) -> None:
-        (home / ".ssh" / "more").mkdir()
-        (home / ".ssh" / "more" / "a.conf").write_text("Host n1\n  User included\n")
-        text = "Include more/*.conf missing\nUser everybody\nHost n1\n  Port 7\n"
-        found = written(home, text)
-        assert (found.user, found.port) == ("included", 7)
-        assert written(home, text, "n2").user == "everybody"
 
     @pytest.mark.parametrize(
         ("text", "said"),
@@ -80,7 +70,8 @@ class TestDestination:
             ("this is no setting\nx", "config"),
             ("Host n1\n  Port many\n", "Port 'many' is not a number"),
             ("Host n1\n  ConnectTimeout soon\n", "ConnectTimeout 'soon': write whole seconds"),
-            ("Include config\n", "Include is nested more than 16 levels deep"),
+            ("Include more\n", "Include and ProxyCommand need OpenSSH's client"),
+            ("ProxyCommand nc %h %p\n", "Include and ProxyCommand need OpenSSH's client"),
         ],
     )
     def test_what_is_wrong_with_it_is_told(self, home: Path, text: str, said: str) -> None:
@@ -88,41 +79,31 @@ class TestDestination:
             written(home, text)
 
 
-@pytest.fixture
-def client(home: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A command `ssh` that prints the file `settings`, or complains if there is none."""
-    monkeypatch.setattr(ssh_config, "_has_client", lambda: True)
-    (home / "bin").mkdir()
-    program = home / "bin" / "ssh"
-    program.write_text(f"#!/bin/sh\ncat {home}/settings || exit 255\n")
-    program.chmod(0o755)
-    monkeypatch.setenv("PATH", f"{home}/bin:{os.environ['PATH']}")
-    return home / "settings"
-
-
+@pytest.mark.integration(needs="sshd")
 class TestClient:
-    @pytest.mark.integration
-    def test_what_openssh_says_holds_and_not_the_file(self, home: Path, client: Path) -> None:
-        (home / "key").touch()
-        (home / "agents.pub").touch()
-        client.write_text(
-            "host db1\nuser admin\nhostname db1.lab\nport 2222\nidentitiesonly yes\n"
-            "identityfile ~/key\nidentityfile ~/agents\nproxycommand nc %h %p\n"
-            "connecttimeout none\nuserknownhostsfile /one /two\n"
-        )
-        found = written(home, "Match tagged new-in-openssh\nHost *\n  User other\n", "db1")
-        assert found.place == "db1 (admin@db1.lab port 2222)"
-        assert (found.is_only_keys, found.command) == (True, "nc db1.lab 2222")
-        assert found.keys == (str(home / "key"),)
-        assert found.public_keys == (str(home / "agents.pub"),)
-        assert found.known_hosts[:2] == ("/one", "/two")
+    @pytest.fixture(autouse=True)
+    def client(self, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+        monkeypatch.setattr(openssh, "is_installed", lambda: True)
 
-    @pytest.mark.integration
-    def test_its_complaint_is_told(self, client: Path) -> None:
-        with pytest.raises(
-            UsageError, match=r"db1: cannot apply the ssh configuration: .*settings"
-        ):
-            destination("db1", read_config())
+    def test_what_openssh_says_holds_and_not_the_file(self, home: Path) -> None:
+        (home / "db1.lab.key").touch()
+        (home / "more").write_text("Host db1\n  User admin\n  HostName %h.lab\n  Port 2222\n")
+        text = f"Include {home}/more\nMatch user admin\n  IdentityFile ~/%h.key\n"
+        found = written(home, text, "db1")
+        assert found.place == "db1 (admin@db1.lab port 2222)"
+        assert found.keys == (str(home / "db1.lab.key"),)
+        assert found.known_hosts[0] == str(home / ".ssh" / "known_hosts")
+        assert ssh.describe()[0]
+
+    @pytest.mark.parametrize(
+        "line", ["ProxyJump 10.0.0.1", "IdentityAgent none", "Compression yes"]
+    )
+    def test_settings_that_paramiko_would_ignore_need_openssh(self, home: Path, line: str) -> None:
+        assert written(home, f"Host n1\n  {line}\n").needs_openssh
+
+    def test_its_complaint_is_told(self, home: Path) -> None:
+        with pytest.raises(UsageError, match=r"n1: cannot apply the ssh configuration: .*nonsense"):
+            written(home, "nonsense yes\n")
 
 
 class TestHosts:
