@@ -53,7 +53,7 @@ static long adopt(long real, int flags) {
     Inode *inode = inode_of(status.st_dev, status.st_ino);
     if (S_ISFIFO(status.st_mode) && !(flags & O_PATH)) {
         HOST(close, real);
-        if (!is_changeable(inode)) {
+        if (!is_in_place(inode) && !container.is_one) {
             give_up("opens a named pipe of this machine");
         }
         return open_fifo(inode, flags);
@@ -66,6 +66,12 @@ static long adopt(long real, int flags) {
         path_of(real, path);
         file->is_data = is_data_path(path);
         file->is_tracked = S_ISREG(status.st_mode) && (file->is_data || !container.is_one);
+    } else if (S_ISREG(status.st_mode) && status.st_nlink && !container.is_one &&
+               (may_write(file) || !is_installed(inode, &status))) {
+        char path[PATH_BYTES];
+        path_of(real, path);
+        request("outside", "bnn", path, text_length(path), (long)may_read(file),
+                (long)may_write(file));
     }
     notice_file(file, IN_OPEN);
     if (flags & O_TRUNC && S_ISREG(status.st_mode) && status.st_size) {
@@ -251,7 +257,7 @@ static long sys_fchmod(File *file, int mode) {
     }
     struct stat status;
     HOST(fstat, file->real, &status);
-    long error = is_changeable(file->inode) ? refusal_of_owner(file->real, "", &status) : -EROFS;
+    long error = refusal_of_owner(file->real, "", &status);
     if (!error) {
         error = HOST(fchmod, file->real, mode);
     }
