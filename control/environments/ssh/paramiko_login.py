@@ -56,6 +56,7 @@ class ParamikoLogin:
         """
         if hops > _JUMPS_MAX:
             raise RefusedError(f"{to.place}: more than {_JUMPS_MAX} jump hosts; check ProxyJump")
+        self._to = to
         self._client = paramiko.SSHClient()
         self._gate: ParamikoLogin | None = None
         try:
@@ -77,13 +78,18 @@ class ParamikoLogin:
             raise OSError(str(error)) from error
 
     def open(self) -> "_Channel":
-        """See `Login`."""
+        """See `Login`. Like ssh, it logs in again if the host limits sessions (MaxSessions)."""
         try:
-            channel = self._transport().open_session(timeout=_OPEN_TIMEOUT_S)
-            channel.exec_command(STARTER)
-        except paramiko.SSHException as error:
-            raise OSError(f"cannot start a command there: {error}") from error
-        return _Channel(channel)
+            return _Channel(self._session())
+        except OSError:
+            if not self.is_alive():
+                raise
+        another = ParamikoLogin(self._to)
+        try:
+            return _Channel(another._session(), another)
+        except BaseException:
+            another.close()
+            raise
 
     def is_alive(self) -> bool:
         """See `Login`."""
@@ -95,6 +101,14 @@ class ParamikoLogin:
         self._client.close()
         if self._gate is not None:
             self._gate.close()
+
+    def _session(self) -> paramiko.Channel:
+        try:
+            channel = self._transport().open_session(timeout=_OPEN_TIMEOUT_S)
+            channel.exec_command(STARTER)
+        except paramiko.SSHException as error:
+            raise OSError(f"cannot start a command there: {error}") from error
+        return channel
 
     def _log_in(self, to: Destination, hops: int) -> None:
         keys: Any = list(to.keys) or None  # the type stubs only know one
@@ -146,8 +160,9 @@ class ParamikoLogin:
 class _Channel:
     """Implements `Channel`."""
 
-    def __init__(self, channel: paramiko.Channel) -> None:
+    def __init__(self, channel: paramiko.Channel, own_login: ParamikoLogin | None = None) -> None:
         self._channel = channel
+        self._own_login = own_login
         self._errors = bytearray()
 
     def send(self, data: bytes, timeout_s: float) -> None:
@@ -181,6 +196,8 @@ class _Channel:
     def close(self) -> None:
         with suppress(EOFError):  # The connection is lost.
             self._channel.close()
+        if self._own_login is not None:
+            self._own_login.close()
 
 
 def _name_of(kind: str) -> str:

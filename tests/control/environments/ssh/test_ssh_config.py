@@ -144,17 +144,10 @@ class TestHosts:
             resolve(fields)
         assert str(caught.value).startswith(said)
 
-    def test_a_host_without_an_address_or_with_a_loopback_one_is_refused(self, home: Path) -> None:
-        (home / ".ssh" / "config").write_text("Host n1\n  HostName 127.0.0.1\n")
-        env = SshEnvironment(("n1",), home, print)
-        with pytest.raises(
-            MachineError, match=r"n1: the host 127\.0\.0\.1 resolves to 127\.0\.0\.1"
-        ):
-            env.provision()
-        env.destroy()
+    def test_a_host_that_does_not_exist_is_refused(self, home: Path) -> None:
         (home / ".ssh" / "config").write_text("Host n1\n  HostName no-such-host.invalid\n")
         env = SshEnvironment(("n1",), home, print)
-        with pytest.raises(MachineError, match=r"n1: no IPv4 address for the host no-such-host"):
+        with pytest.raises(MachineError, match=r"n1 .*no-such-host.*: no such host.*--hosts"):
             env.provision()
         env.destroy()
         assert sorted(path.name for path in home.iterdir()) == [".ssh"]

@@ -29,7 +29,7 @@ pytestmark = pytest.mark.integration(needs="sshd")
 class Sshd:
     """A server that lets one key in, and those that its authority has signed."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, settings: str = "") -> None:
         self.folder = folder
         self.greeting = folder / "greeting"
         """A script that runs before each command, like ~/.bashrc."""
@@ -48,7 +48,7 @@ class Sshd:
             f"AuthorizedKeysFile {folder}/authorized_keys\nStrictModes no\nPidFile none\n"
             "PasswordAuthentication no\nPermitRootLogin prohibit-password\n"
             f"TrustedUserCAKeys {folder}/authority.pub\nHostCertificate {folder}/host-cert.pub\n"
-            f'ForceCommand . {self.greeting}; eval "$SSH_ORIGINAL_COMMAND"\n'
+            f'ForceCommand . {self.greeting}; eval "$SSH_ORIGINAL_COMMAND"\n{settings}'
         )
         command = [*sshd_program.command(folder), "-f", str(folder / "config")]
         lenient = "-oPerSourcePenalties=no"  # New releases shut out a client after failed logins.
@@ -62,6 +62,10 @@ class Sshd:
         """Write a certificate beside a public key."""
         authority = self.folder / "authority"
         subprocess.run(["ssh-keygen", "-qs", authority, "-I", "test", *words, key], check=True)
+
+    def close(self) -> None:
+        self.process.terminate()
+        self.process.wait(10)
 
     def _listens(self) -> bool:
         assert self.process.poll() is None, "sshd ended"
@@ -80,10 +84,8 @@ def public(key: paramiko.PKey) -> str:
 @pytest.fixture(scope="module")
 def sshd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Sshd]:
     """A running server."""
-    server = Sshd(tmp_path_factory.mktemp("sshd"))
-    yield server
-    server.process.terminate()
-    server.process.wait(10)
+    with closing(Sshd(tmp_path_factory.mktemp("sshd"))) as server:
+        yield server
 
 
 @pytest.fixture(autouse=True)
@@ -298,6 +300,19 @@ def test_openssh_logs_in_once_for_all_commands(home: Path, sshd: Sshd) -> None:
     with closing(connected()) as connection:
         (home / ".ssh" / "id_ecdsa").unlink()
         assert connection.execute("echo there").out == b"there\n"
+
+
+@pytest.mark.parametrize("settings", ["", "IdentitiesOnly yes\n"], ids=["paramiko", "openssh"])
+def test_a_host_may_allow_one_session_per_connection(home: Path, settings: str) -> None:
+    (folder := home / "server").mkdir()
+    with closing(Sshd(folder, "MaxSessions 1\n")) as strict:
+        strict.key.write_private_key_file(str(home / ".ssh" / "id_ecdsa"))
+        know(home / ".ssh", strict, strict.host_key)
+        configure(home, strict, settings)
+        with closing(connected()) as connection, closing(connection.start("cat")) as link:
+            assert connection.execute("cat", b"beside").out == b"beside"
+            link.send(b"first\n")
+            assert link.line(time.monotonic() + 60) == b"first\n"
 
 
 @pytest.mark.usefixtures("by_each")
