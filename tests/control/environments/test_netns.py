@@ -123,12 +123,13 @@ say((done.code, done.out, done.err))
         code = """
 from labrys.control.errors import ClusterError
 env = environment(1); env.provision()
+before = os.listdir("/proc")
 try:
     env.run("n1", "echo so far; sleep 1000", timeout_s=0.2)
 except ClusterError as error:
     say(error)
 deadline = time.monotonic() + 10
-def left(): return [pid for pid in os.listdir("/proc") if pid.isdecimal() and int(pid) > 2]
+def left(): return [pid for pid in os.listdir("/proc") if pid not in before]
 while left() and time.monotonic() < deadline: time.sleep(0.005)
 say(left())
 """

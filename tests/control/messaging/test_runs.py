@@ -1,10 +1,11 @@
 """Whole runs of programs that speak lines: as real processes, and simulated."""
 
 import json
-import os
 import shutil
 import subprocess
+from functools import partial
 from pathlib import Path
+from tempfile import gettempdir
 
 import pytest
 from tests.whole_runs import WholeRun, eventually, labrys
@@ -58,14 +59,15 @@ def test_a_node_that_does_not_start_gets_one_sentence(tmp_path):
 
 
 def test_no_process_and_no_folder_outlives_a_killed_labrys(tmp_path):
-    stubborn = f'trap "" HUP TERM; (setsid sleep 300 &); pwd >{tmp_path}/home; kill -STOP $$'
+    stubborn = 'trap "" HUP TERM; (setsid sleep 300 &); : >started; kill -STOP $$'
     run = run_of(tmp_path, script(tmp_path, stubborn), "--nodes", "1")
-    home = tmp_path / "home"
-    eventually(lambda: home.exists() and home.stat().st_size, "it starts", alive=run.process)
+    find = partial(Path(gettempdir()).glob, f"labrys-local-*-{run.process.pid}-*/n0/started")
+    eventually(lambda: [*find()], "it starts", alive=run.process)
+    (started,) = find()
     run.process.kill()
     run.end()
     eventually(lambda: not run.processes(), "all processes end")
-    assert not os.path.exists(home.read_text().strip())
+    assert not started.parent.exists()
 
 
 @pytest.mark.integration(needs="simulator")

@@ -30,7 +30,7 @@ class TestOwner:
     @pytest.mark.integration
     def test_a_process_that_ended_does_not(self, tmp_path: Path) -> None:
         code = (
-            "import json, pathlib; from labrys.control.environments import engine;"
+            "import json, pathlib; from labrys.control.environments.docker import engine;"
             "print(json.dumps(engine.labels(pathlib.Path('/x'))))"
         )
         told = subprocess.run([sys.executable, "-c", code], capture_output=True, check=True)

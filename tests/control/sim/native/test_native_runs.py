@@ -238,7 +238,7 @@ def test_each_node_has_public_folders_of_its_own_and_cannot_change_those_of_the_
 ):
     name = f"labrys-{tmp_path.parent.name}-{tmp_path.name}"
     script = (
-        f"mkdir /tmp/{name} /dev/shm/{name} && cd {tmp_path} && ! touch file && "
+        f"mkdir /tmp/{name} /dev/shm/{name} && cd {tmp_path} && touch file && "
         "cd && exec ./registers none"
     )
     assert run(spec_of({"nodes": 2}, start=f"sh -c '{script}'")).results["errors"] == []

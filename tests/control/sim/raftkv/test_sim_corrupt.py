@@ -117,6 +117,7 @@ def test_damage_is_that_of_the_program_in_real_nodes(
         "patterns": [str(file)],
         "which": 0.0,
         "within": within,
+        "device_of": None,
         "changes_max": damage.CHANGES_LISTED_MAX,
     }
     argv = [sys.executable, "-c", damage._PROGRAM, msgspec.json.encode(order | plan).decode()]
