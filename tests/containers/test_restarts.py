@@ -21,6 +21,7 @@ def test_a_crash_is_recorded_and_the_rules_follow_when_docker_restarts(image, tm
     node = {"image": image, "command": ["sh", "-c", CRASHES], "restart": "always"}
     job = {"image": image, "command": ["sh", "-c", "sleep 1; : >/out/done"]}
     model = {"services": {"a": node, "job": {**job, "volumes": [f"{tmp_path}:/out"]}}}
+    model["x-labrys"] = {"shared_volumes": [str(tmp_path)]}
     env = ContainersEnvironment(("n1",), tmp_path, print, Cluster(("a",), tmp_path, model))
     try:
         env.provision()

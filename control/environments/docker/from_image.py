@@ -8,6 +8,7 @@ import json
 import shlex
 import shutil
 import subprocess
+import threading
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from secrets import token_hex
@@ -20,6 +21,8 @@ from docker.utils.config import load_general_config
 from labrys.control.environments.archives import pack
 from labrys.control.environments.base import check
 from labrys.control.environments.docker import engine, graft
+from labrys.control.environments.docker._containers import run_mounts
+from labrys.control.environments.docker._containers.copies import Copies
 from labrys.control.environments.docker._containers.log_options import keeping_all
 from labrys.control.environments.docker._supervisor import (
     LOG_VOLUME,
@@ -53,6 +56,8 @@ class ImagesEnvironment(Programs, DockerEnvironment):
         super().__init__(nodes, run_dir, say)
         self._programs: dict[str, Program] = {}
         self._build_gate = build_gate
+        self._copies: Copies | None = None
+        self._copies_lock = threading.Lock()
         self.supervisor = ContainerSupervisor(Origin.IMAGE, self, self._programs, self._launch)
         labels, driver = engine.labels(self._run_dir), DriverConfig("local", LOG_VOLUME)
         self._volumes = {node: f"labrys-{token_hex(4)}-{node}" for node in nodes}
@@ -97,11 +102,12 @@ class ImagesEnvironment(Programs, DockerEnvironment):
 
     def _launch(self, node: str, launch: Launch) -> None:
         options = [f"--env={name}={value}" for name, value in variables(launch.environ).items()]
-        options += [f"--volume={self._volumes[node]}:{self.log_dir(node)}", *launch.options]
-        self.start_first(node, options, launch.argv, launch.data_dir)
+        self.start_first(node, [*options, *launch.options], launch.argv, launch.data_dir)
 
     def _made(self, node: str, options: Sequence[str], command: Sequence[str]) -> Container:
-        options = [*_without_proxies(), *_with_whole_log(options, self._containers[node])]
+        options = _with_whole_log(options, self._containers[node])
+        options = [*_without_proxies(), *run_mounts.with_copies(options, self._copies_for(node))]
+        options.append(f"--volume={self._volumes[node]}:{self.log_dir(node)}")
         container = self._created(node, [*options, *command])
         if "fuse" not in self._needs:
             return container
@@ -139,7 +145,21 @@ class ImagesEnvironment(Programs, DockerEnvironment):
         )
         if reason is not None or is_elsewhere:
             raise UsageError(f"{node}: {reason or 'has another network than its node'}")
+        run_mounts.assert_writes_only_copies(node, container.attrs["Mounts"], self._is_of_run)
         return container
+
+    def _copies_for(self, node: str) -> Copies:
+        """Return the copies of the run, which all nodes share."""
+        with self._copies_lock:
+            if self._copies is None:
+                image, labels = self._containers[node].attrs["Image"], engine.labels(self._run_dir)
+                self._copies = Copies(self._engine(), image, self._run_dir, labels, self._say)
+            return self._copies
+
+    def _is_of_run(self, volume: str) -> bool:
+        """Whether only containers of this run use a volume."""
+        users = self._engine().api.containers(all=True, filters={"volume": volume})
+        return all(each["Labels"].get(engine.RUN) == str(self._run_dir) for each in users)
 
 
 def pull(image: str, say: Say) -> None:

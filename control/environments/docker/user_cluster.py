@@ -32,6 +32,7 @@ from labrys.control.environments.docker import compose, discovery, engine
 from labrys.control.environments.docker._containers import isolation, networks, project
 from labrys.control.environments.docker._containers import jobs as _jobs
 from labrys.control.environments.docker._containers import others as _others
+from labrys.control.environments.docker._containers.copies import Copies
 from labrys.control.environments.docker._containers.log_options import keeping_all_on
 from labrys.control.environments.docker._supervisor import (
     LOG_VOLUME,
@@ -266,7 +267,9 @@ class ContainersEnvironment(Programs, ContainerNodes):
             engine.labels(self._run_dir),
         )
         isolation.announce(plan)
-        model = isolation.with_copies(client, plan, image, labels, self._say)
+        model = isolation.with_copies(
+            client, plan, Copies(client, image, self._run_dir, labels, self._say)
+        )
         model = project.one_each(model, cluster.folder, keeping_all_on(client, image, labels))
         model = self._prepared(model, image)
         model = project.on_free_ports(model, networks.published_ports(client), self._say)
@@ -469,14 +472,6 @@ def assert_usable(cluster: Cluster) -> None:
         if cluster.model is None or cluster.folder is None:
             discovery.attachable(client, cluster)
             return
-        there = discovery.running(client, cluster.folder)
-        nodes = {*map(compose._service_of, cluster.services)}
-        names = [str(c.name) for c in there if c.labels.get(discovery.SERVICE) in nodes]
-        if names:
-            raise UsageError(
-                f"the cluster in {cluster.folder} is running ({', '.join(names)}); a second copy "
-                "could conflict with its ports and files; stop it, or test it with --attach"
-            )
         plan = isolation.isolated(cluster.model, cluster.folder)
         networks.assert_subnets_free(client, plan.model)
         isolation.assert_originals_exist(client, plan)

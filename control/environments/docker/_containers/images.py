@@ -10,6 +10,7 @@ from docker.errors import DockerException
 from docker.models.containers import Container
 
 from labrys.control.environments.docker import engine
+from labrys.control.environments.docker._containers.copies import original_of
 from labrys.control.environments.docker.compose import _service_of
 from labrys.control.environments.docker.discovery import SERVICE, _entry_of
 
@@ -28,7 +29,7 @@ def images_of(containers: Iterable[Container]) -> dict[str, str]:
 def mounted_in(containers: Iterable[Container]) -> list[Path]:
     """Return the files and folders of this machine that they have."""
     mounts = (mount for each in containers for mount in each.attrs.get("Mounts") or ())
-    return sorted({Path(mount["Source"]) for mount in mounts if mount["Type"] == "bind"})
+    return sorted({original_of(mount["Source"]) for mount in mounts if mount["Type"] == "bind"})
 
 
 def _is_helper(container: Container) -> bool:

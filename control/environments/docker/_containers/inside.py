@@ -65,7 +65,7 @@ def archive_of(env: object, node: str, folder: str, timeout_s: float) -> Iterato
 
 
 def is_bind_mounted(env: object, node: str, folder: PurePosixPath) -> bool:
-    """Whether a folder of the database, or a file in it, belongs to this machine."""
+    """Whether a folder of the database, or a file in it, comes from this machine."""
     mounts = _program(env, node).container.attrs["Mounts"]
     targets = (PurePosixPath(each["Destination"]) for each in mounts if each["Type"] == "bind")
     return any(folder.is_relative_to(target) or target.parent == folder for target in targets)

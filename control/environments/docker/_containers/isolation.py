@@ -1,25 +1,25 @@
-"""Keeps a test of a compose file away from the user's real volumes, networks and containers.
+"""Keeps a test of a compose file away from the user's real files, volumes and networks.
 
 `compose.labelled` gives a project new volumes and networks by dropping their names. That is not
-enough for those that exist outside the project: external ones, and those whose driver options name
-a folder or a device. The test gets a copy or a replacement of each, or is refused, unless the file
-lists it under `x-labrys`.
+enough for those that exist outside the project: external ones, those whose driver options name
+a folder or a device, and bind mounts. The test gets a copy or a replacement of each, or is refused,
+unless the file lists it under `x-labrys`.
 """
 
+import os
 import re
 import sys
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from functools import cache
 from pathlib import Path
-from secrets import token_hex
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
 from labrys.control.environments.docker._containers import project
-from labrys.control.environments.docker._containers.log_options import READABLE
+from labrys.control.environments.docker._containers.copies import Bind, Copies, volume_names
 from labrys.control.environments.docker.compose import Model, _project_name
-from labrys.control.errors import MachineError, UsageError
+from labrys.control.errors import UsageError
 
 if TYPE_CHECKING:
     import docker
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 SETTING: Final = "x-labrys"
 _HOST_NETWORK_OPTIONS: Final = ("parent", "com.docker.network.bridge.name")
 """Driver options that connect a new network to an interface of this machine."""
+_PATH_STARTS: Final = ("/", ".", "~")
 _OWN_MODES: Final = ("", "none", "bridge", "default", "service")
 _LOOPBACK: Final = ("localhost", "127.0.0.1", "0.0.0.0")
 _NAMES_HOSTS: Final = re.compile(
@@ -40,6 +41,7 @@ class _Shared(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The setting: what a test may use as it is, by the names in the compose file."""
 
     shared_volumes: tuple[str, ...] = ()
+    """Keys under `volumes`, and the paths of bind mounts."""
     shared_networks: tuple[str, ...] = ()
     shared_containers: tuple[str, ...] = ()
 
@@ -59,6 +61,8 @@ class Isolated(NamedTuple):
     model: Model
     originals: dict[str, Original]
     """By the key of the volume that `with_copies` replaces."""
+    binds: set[Bind]
+    """The bind mounts that are not shared."""
     notes: list[str]
     """What the user has to know, one line each."""
 
@@ -84,17 +88,17 @@ def isolated(model: Model, folder: Path) -> Isolated:
                     f"the test. Remove that setting, or {_how_to_share(kind, other)} to allow it"
                 )
             notes.append(f"{name} uses the real {kind} {other} for its `{key}`")
-        notes += [
-            f"{name} mounts {source} writable, so the test can change your files; add `:ro` to "
-            "prevent that"
-            for source, is_bind, is_read_only in _mounts(service)
-            if is_bind and not is_read_only
-        ]
+    mounts = {each for service in model["services"].values() for each in _mounts(service)}
+    binds = {Bind(_unescaped(source), is_ro) for source, is_bind, is_ro in mounts if is_bind}
+    real = {bind for bind in binds if _is_shared(bind.source, shared.shared_volumes, folder)}
+    written = sorted(bind.source for bind in real if not bind.is_read_only)
+    notes += [f"the test writes into the real {source}" for source in written]
     rest = {key: value for key, value in model.items() if key != SETTING}
-    return Isolated({**rest, "volumes": volumes, "networks": networks}, originals, notes)
+    rest |= {"volumes": volumes, "networks": networks}
+    return Isolated(rest, originals, binds - real, notes)
 
 
-def real_data(model: Model) -> set[tuple[str, str]]:
+def real_data(model: Model, folder: Path) -> set[tuple[str, str]]:
     """Return each service with every real folder, file or volume that it can write to."""
     setting = model.get(SETTING)
     shared = setting.get("shared_volumes") or () if isinstance(setting, Mapping) else ()
@@ -102,8 +106,20 @@ def real_data(model: Model) -> set[tuple[str, str]]:
         (name, source)
         for name, service in model["services"].items()
         for source, is_bind, is_read_only in _mounts(service)
-        if not is_read_only and (is_bind or source in shared)
+        if not is_read_only
+        and (_is_shared(_unescaped(source), shared, folder) if is_bind else source in shared)
     }
+
+
+def _is_shared(source: str, shared: Collection[str], folder: Path) -> bool:
+    """Whether the source of a bind mount is among the shared paths, or below one of them."""
+    paths = (source, *(each for each in shared if str(each).startswith(_PATH_STARTS)))
+    own, *others = (os.path.realpath(folder / os.path.expanduser(path)) for path in paths)
+    return any(map(Path(own).is_relative_to, others))
+
+
+def _unescaped(text: object) -> str:
+    return str(text).replace("$$", "$")
 
 
 def real_servers(model: Model) -> set[tuple[str, str, str]]:
@@ -152,7 +168,7 @@ def print_once(note: str) -> None:
 
 def assert_originals_exist(client: "docker.DockerClient", plan: Isolated) -> None:
     """Raise UsageError for a missing external volume, which mounting it would create."""
-    existing = {volume.name for volume in client.volumes.list()} if plan.originals else ()
+    existing = volume_names(client) if plan.originals else ()
     for key, original in plan.originals.items():
         if original.driver_opts is None and original.name not in existing:
             raise UsageError(
@@ -161,53 +177,30 @@ def assert_originals_exist(client: "docker.DockerClient", plan: Isolated) -> Non
             )
 
 
-def with_copies(
-    client: "docker.DockerClient",
-    plan: Isolated,
-    image: str,
-    labels: Mapping[str, str],
-    say: Callable[[str], None],
-) -> Model:
-    """Copy each original into a volume with the labels of the run; return the model with these.
-
-    `image` has `cp`. The containers that did the copying stay until the run is removed, so that
-    `labrys heal` finds the copies of a run that dies before compose has created anything.
-    """
-    from docker.errors import APIError
-    from docker.types import Mount
-
-    def new_volume(**more: Any) -> str:
-        return str(client.volumes.create(f"labrys-{token_hex(8)}", labels={**labels}, **more).name)
-
+def with_copies(client: "docker.DockerClient", plan: Isolated, copies: Copies) -> Model:
+    """Copy the volumes, folders and files that the test may not change; return the model with
+    these."""
     assert_originals_exist(client, plan)
     volumes = dict(plan.model["volumes"])
     for key, (name, driver_opts) in plan.originals.items():
         if driver_opts is None and (users := client.containers.list(filters={"volume": name})):
             print_once(f"{users[0].name} is using {name}, so the copy may be inconsistent")
-        say(f"compose: copying {name}")
-        try:
-            source = name if driver_opts is None else new_volume(driver_opts={**driver_opts})
-            copy = new_volume()
-            container = client.containers.create(
-                image,
-                ["-a", "/original/.", "/copy"],
-                entrypoint="cp",
-                mounts=[
-                    Mount("/original", source, read_only=True, no_copy=True),
-                    Mount("/copy", copy),
-                ],
-                network_mode="none",
-                log_config=READABLE,
-                labels={**labels},
-            )
-            container.start()
-        except APIError as error:
-            raise MachineError(f"volume {key}: cannot copy {name}: {error.explanation}") from error
-        if container.wait()["StatusCode"] != 0:
-            said = container.logs(tail=1).decode(errors="replace").strip()
-            raise MachineError(f"volume {key}: cannot copy {name}: {said}")
-        volumes[key] = {"external": True, "name": copy}
-    return {**plan.model, "volumes": volumes}
+        volumes[key] = {"external": True, "name": copies.of_volume(name, driver_opts)}
+    sources = copies.of_binds(plan.binds)
+    services = {
+        name: {**its, "volumes": [_rebound(each, sources) for each in its.get("volumes") or ()]}
+        for name, its in plan.model["services"].items()
+    }
+    return {**plan.model, "services": services, "volumes": volumes}
+
+
+def _rebound(mount: Any, sources: Mapping[str, str]) -> Any:
+    """Return an entry of a service's `volumes` with the replacement of its source, if any."""
+    for source, is_bind, _ in _mounts({"volumes": [mount]}):
+        if is_bind and (copy := sources.get(_unescaped(source), "").replace("$", "$$")):
+            is_long = isinstance(mount, Mapping)
+            return {**mount, "source": copy} if is_long else copy + mount.removeprefix(source)
+    return mount
 
 
 def _volumes(
@@ -233,7 +226,7 @@ def _volumes(
                 f"Remove the options, or {_how_to_share('volume', key)} to allow them"
             )
         elif "device" in options and options.get("type") != "tmpfs":
-            plain = {option: str(value).replace("$$", "$") for option, value in options.items()}
+            plain = {option: _unescaped(value) for option, value in options.items()}
             originals[key] = Original(plain["device"], plain)
         else:
             continue
@@ -307,7 +300,7 @@ def _mounts(service: Model) -> Iterator[tuple[str, bool, bool]]:
             )
         elif ":" in mount:  # as Compose 1 prints it
             source, _, mode = (*mount.split(":"), "")[:3]
-            yield source, source.startswith(("/", ".", "~")), "ro" in mode.split(",")
+            yield source, source.startswith(_PATH_STARTS), "ro" in mode.split(",")
 
 
 def _outside(service: Model, own: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:

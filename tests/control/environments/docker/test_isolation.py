@@ -108,13 +108,17 @@ def test_volumes_from_a_container_of_the_project_come_from_that_of_the_test():
     assert backup["volumes_from"] == ["db:rw", "container:other:ro"]
 
 
-def test_only_writable_bind_mounts_are_announced():
+def test_bind_mounts_are_left_to_the_copies_unless_they_are_shared():
     made = plan(
-        "services: {db: {volumes: ['/a:/a:rw', '/b:/b:ro,z', '/c:/c', /anonymous, "
-        "{type: bind, source: /d}, {type: bind, source: /e, read_only: true}, {type: tmpfs}]}}"
+        "services: {db: {volumes: ['/a$$:/a:rw', '/b:/b:ro,z', '/shop/cache/pip:/c', /anonymous, "
+        "{type: bind, source: /d}, {type: bind, source: /e, read_only: true}, {type: tmpfs}, "
+        "'/shop/cache2:/f', '/shop/rows:/g']}}\n"
+        "x-labrys: {shared_volumes: [./cache, /d, rows]}"
     )
-    assert [note.partition(" writable")[0] for note in made.notes] == [
-        f"db mounts {source}" for source in ("/a", "/c", "/d")
+    writable = {(source, False) for source in ("/a$", "/shop/cache2", "/shop/rows")}
+    assert made.binds == {*writable, ("/b", True), ("/e", True)}
+    assert made.notes == [
+        f"the test writes into the real {source}" for source in ("/d", "/shop/cache/pip")
     ]
 
 
