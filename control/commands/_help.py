@@ -38,7 +38,7 @@ _COMMON: Final = {
 ADVANCED: Final = "fault-timing faults-at-once pivots moves preempt-every stall-every"
 """The flags of a test that tune its faults and threads. A hunt chooses them by itself."""
 _OF_A_TEST: Final = {
-    "System under test": "system system-option bug nodes node-count roles env hosts",
+    "System under test": "system system-option bug nodes node-count roles env hosts trust-run",
     "Containers": "compose services ports without attach",
     "Workload": "workload option time-limit rate concurrency op-timeout patient-timeout "
     "follow-leader operations preload topology key-count max-txn-length max-writes-per-key",
@@ -70,7 +70,7 @@ _GROUPS: Final[Mapping[str, Mapping[str, str]]] = {
     "check": {
         "Reading files": "field op outcome join keyed follow",
         "Interpreting operations": "initial nil-read failed-cas",
-        "Limits": "all-keys moves check-timeout check-memory no-run-code",
+        "Limits": "all-keys moves check-timeout check-memory trust-run no-run-code",
     },
     "maelstrom test": _OF_A_TEST,
     "maelstrom hunt": _OF_A_HUNT,

@@ -11,7 +11,7 @@ from labrys.control.commands.check import check
 if TYPE_CHECKING:
     from labrys.control.judging.file_run import HistoryFile
 
-_NOT_SHARED: Final = ("paths", "follow", "no_run_code", "runs_dir", "as_json")
+_NOT_SHARED: Final = ("paths", "follow", "no_run_code", "trust_run", "runs_dir", "as_json")
 _SHARED: Final = {one.name: one for one in check.params if one.name not in _NOT_SHARED}
 FILE_HELP: Final = (
     "RUN can also be a history file, a folder from Jepsen's store or an etcd report, with the "

@@ -402,7 +402,13 @@ def spec_fields(
     """Return the fields of the spec that the file and the flags set; flags override the file."""
     from labrys.control.spec.spec import read_spec
 
-    fields = read_spec(spec_file) if spec_file else {}
+    merged = {
+        "workload_options": key_values(options, "--option", "values=small"),
+        "system_options": key_values(system_options, "--system-option", "snapshot-entries=100"),
+    }
+    replaced = {name: value for name, value in (flags | merged).items() if value}
+    replaced |= {"compose": compose} if compose else {}
+    fields = read_spec(spec_file, replaced=replaced) if spec_file else {}
     if roles is not None:
         from labrys.control.spec._scenario.roles import parse_roles
 
@@ -421,12 +427,7 @@ def spec_fields(
         if not re.fullmatch(r"[0-9]{1,9}(, *[0-9]{1,9})*", ports):
             raise UsageError(f"--ports {ports}: write a number for each service, e.g. 7001,7002")
         fields["ports"] = [*map(int, ports.split(","))]
-    if options:
-        given = key_values(options, "--option", "values=small")
-        fields["workload_options"] = fields.get("workload_options", {}) | given
-    if system_options:
-        given = key_values(system_options, "--system-option", "snapshot-entries=100")
-        fields["system_options"] = fields.get("system_options", {}) | given
+    fields |= {name: fields.get(name, {}) | given for name, given in merged.items() if given}
     if faults is not None:
         from labrys.control.spec.faults_notation import parse_faults_notation
 

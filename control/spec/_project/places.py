@@ -12,12 +12,11 @@ from labrys.control.spec._project.earlier_shapes import with_earlier_shapes
 from labrys.control.spec._project.tested import Tested, checkout_around, read_tested
 from labrys.control.stored_file import is_stored_run
 from labrys.control.systems import file_names
-from labrys.control.systems._programs import run_code
 
 FILES: Final = ("system", "workload", "compose")
 """The fields that may name a file."""
 OPTIONS: Final = ("system_options", "workload_options")
-_RECORDED: Final = ("test.yaml", "cluster.yaml", "shrunk.yaml", "regression.yaml")
+RECORDED: Final = ("test.yaml", "cluster.yaml", "shrunk.yaml", "regression.yaml")
 """The specs in a run. They name every compose file that it used, so none brings an override."""
 
 
@@ -37,9 +36,9 @@ def in_project(fields: Mapping[str, Any], spec: Path) -> dict[str, Any]:
     for field in OPTIONS:
         if tested is not None and isinstance(options := fields.get(field), dict):
             found[field] = {name: _option(each, folder, tested) for name, each in options.items()}
-    if spec.name in _RECORDED and isinstance(found.get("compose"), str) and is_stored_run(folder):
+    if spec.name in RECORDED and isinstance(found.get("compose"), str) and is_stored_run(folder):
         found["compose"] = compose_model.exactly(found["compose"])
-    is_of_run = spec.name in _RECORDED and is_stored_run(folder)
+    is_of_run = spec.name in RECORDED and is_stored_run(folder)
     return with_earlier_shapes(found, spec) if is_of_run else found
 
 
@@ -54,11 +53,6 @@ def in_sources(fields: Mapping[str, Any], run_dir: Path) -> dict[str, str]:
         for field, file, inside in named_files(fields)
         if tested and (name := sources.name_of(Path(tested.started_in, file), names))
     }
-
-
-def note_code(fields: Mapping[str, Any], run_dir: Path) -> None:
-    """Have the files that a stored run names announced before they are executed."""
-    run_code.note_files((file for _, file, _ in named_files(fields)), run_dir)
 
 
 def missing(fields: Mapping[str, Any]) -> dict[str, Any]:

@@ -8,14 +8,14 @@ import io
 import os
 import zipfile
 import zlib
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from hashlib import sha256
 from pathlib import Path
 from secrets import token_hex
 from typing import Final
 
 from labrys.control.errors import MachineError
 from labrys.control.stored_file import read_stored
-from labrys.control.systems._programs.checksums import file_hash
 from labrys.control.systems.packages import cache
 
 SOURCES: Final = "sources.zip"
@@ -49,11 +49,27 @@ def name_of(file: Path, names: Sequence[str]) -> str | None:
     return max(fitting, key=len, default=None)
 
 
+def contents_of(run_dir: Path) -> dict[str, bytes]:
+    """Return the files in the archive of a run, by their paths."""
+    return {name: content for name, content, _ in _members(run_dir)}
+
+
 def unpacked(run_dir: Path) -> Path:
     """Return a folder in the cache with the files of a run's archive. Raises MachineError."""
+    return _in_cache(run_dir / SOURCES, lambda: _members(run_dir))
+
+
+def alone(file: Path) -> Path:
+    """Return a copy of a file in the cache, in a folder of its own. Raises MachineError."""
+    return _in_cache(file, lambda: [(file.name, read_stored(file), False)]) / file.name
+
+
+def _in_cache(source: Path, members: Callable[[], list[tuple[str, bytes, bool]]]) -> Path:
     try:
-        folder = _unpacked_in() / file_hash(run_dir / SOURCES)
-        for name, content, is_executable in _members(run_dir):
+        folder = (
+            _unpacked_in() / sha256(source.name.encode() + read_stored(source)).hexdigest()[:32]
+        )
+        for name, content, is_executable in members():
             file = folder / name
             if not file.is_file() or file.read_bytes() != content:
                 file.parent.mkdir(parents=True, exist_ok=True)
@@ -63,7 +79,7 @@ def unpacked(run_dir: Path) -> Path:
                 fresh.replace(file)
     except OSError as error:
         raise MachineError(
-            f"{run_dir / SOURCES}: cannot be unpacked into {_unpacked_in()}: {error.strerror}; "
+            f"{source}: cannot be unpacked into {_unpacked_in()}: {error.strerror}; "
             "set XDG_CACHE_HOME to a folder that you can write to"
         ) from error
     return folder

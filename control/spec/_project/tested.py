@@ -33,6 +33,8 @@ class Tested(msgspec.Struct, frozen=True, kw_only=True):
     """The same for executables."""
     images: dict[str, str] = {}
     """The digest of each image, by its name or that of its service."""
+    seal: str = ""
+    """By which the user who made the run recognizes it."""
 
     @property
     def state(self) -> str:

@@ -3,7 +3,6 @@
 import hashlib
 import os
 import re
-import subprocess
 import time
 from collections.abc import Sequence
 from contextlib import suppress
@@ -11,11 +10,11 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from labrys.control.spec._project.git import FAILED, call
 from labrys.control.systems._programs.checksums import DIGITS, file_hash
 
 _FRESH_S: Final = 60
 """For so long an edit may go unnoticed, unless it is in a file that the test names."""
-_TIMEOUT_S: Final = 10.0
 _COMMIT: Final = re.compile(r"[0-9a-f]{40,64}")
 
 
@@ -44,29 +43,16 @@ def checkout_at(top: Path, named: Sequence[Path]) -> Checkout:
 @lru_cache(maxsize=8)
 def _asked(top: Path, named: tuple[Path, ...], stamps: tuple[int, ...]) -> Checkout:
     try:
-        commit = _git(top, "rev-parse", "--verify", "HEAD").strip()
-        status = _git(top, "status", "--porcelain", "-z", "--untracked-files=no", "--no-renames")
+        commit = call(top, "rev-parse", "--verify", "HEAD").strip()
+        status = call(top, "status", "--porcelain", "-z", "--untracked-files=no", "--no-renames")
         others = ("ls-files", "-z", "--others", "--exclude-standard", "--")
-        untracked = _git(top, *others, *map(str, named)) if named else ""
-    except (OSError, subprocess.SubprocessError):  # no git, no commit, or another user's checkout
+        untracked = call(top, *others, *map(str, named)) if named else ""
+    except FAILED:
         return Checkout(_head(_git_folder(top)))
     changed = sorted({*(entry[3:] for entry in status.split("\0")), *untracked.split("\0")} - {""})
     content = repr([(name, _checksum(top / name)) for name in changed]).encode()
     checksum = hashlib.sha256(content).hexdigest()[:DIGITS] if changed else None
     return Checkout(commit, tuple(changed), checksum)
-
-
-def _git(top: Path, *words: str) -> str:
-    return subprocess.run(
-        ["git", "--no-optional-locks", "--literal-pathspecs", *words],
-        cwd=top,
-        # In a hook or in `git bisect run` these name another repository.
-        env={name: os.environ[name] for name in os.environ.keys() - {"GIT_DIR", "GIT_INDEX_FILE"}},
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        timeout=_TIMEOUT_S,
-        check=True,
-    ).stdout.decode(errors="replace")
 
 
 def _git_folder(top: Path) -> Path:

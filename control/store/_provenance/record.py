@@ -5,14 +5,17 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 
 from labrys.control._secrets.files import is_program
 from labrys.control.spec._project import places
 from labrys.control.spec._project import sources as _sources
+from labrys.control.spec._project.seal import sealed
+from labrys.control.spec._project.secret_options import without_secrets
 from labrys.control.spec._project.tested import TESTED, Tested, checkout_around
+from labrys.control.spec._project.trust import code_of
 from labrys.control.spec.spec import Spec
 from labrys.control.store._provenance.git import Checkout, checkout_at
 from labrys.control.store._provenance.imports import is_installed, with_imported
@@ -47,6 +50,15 @@ def write_tested(
     sources = tuple(pair for pair in tested.files.items() if pair[0].endswith(".py"))
     if sources and (is_file(spec.system) or is_file(spec.workload)):
         (run_dir / _sources.SOURCES).write_bytes(_packed(sources, Path(tested.project)))
+    write_sealed(run_dir, tested, msgspec.structs.asdict(without_secrets(spec)))
+
+
+def write_sealed(run_dir: Path, tested: Tested, fields: Mapping[str, Any]) -> None:
+    """Write the record of this user's run, whose stored spec has these fields. Raises OSError.
+
+    The files with the run's code must be complete.
+    """
+    tested = sealed(tested, run_dir, code_of(fields))
     (run_dir / TESTED).write_bytes(msgspec.json.format(msgspec.json.encode(tested), indent=1))
 
 

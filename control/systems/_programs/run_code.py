@@ -1,12 +1,11 @@
-"""Announces the code that a stored run makes labrys execute, or refuses it.
+"""The gate before a Python file that a stored run names, and the user's word on such code.
 
-The run may be somebody else's. Whoever reads its spec calls `note_files`, and `own_file` calls
-`before_loading` just before it executes any file. So a file is named exactly if it is executed.
+Whoever reads the spec of a run calls `note_file`, and `own_file` calls `cleared` just before it
+executes any file. So a file is refused only if it is needed. `spec._project.trust` decides.
 """
 
 import os
-import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from pathlib import Path
@@ -14,20 +13,22 @@ from typing import Any, Final
 
 from labrys.control.errors import UsageError
 
-VARIABLE: Final = "LABRYS_NO_RUN_CODE"
+TRUST_FLAG: Final = "--trust-run"
+TRUST_VARIABLE: Final = "LABRYS_TRUST_RUN"
+FORBID_VARIABLE: Final = "LABRYS_NO_RUN_CODE"
 _forbidden_by: ContextVar[str | None] = ContextVar("forbidden_by", default=None)
-_runs_by_file: dict[Path, Path] = {}
+_gates: dict[Path, Callable[[], Path]] = {}
 stand_ins: dict[str, type[Any]] = {}
 """By name: system classes that replace those of stored runs, so that no file is executed."""
 
 
 class ForbiddenError(UsageError):
-    """A command needs the code of a stored run, and the user has forbidden to execute it."""
+    """A command needs the code of a stored run, and may not execute it."""
 
 
 @contextmanager
 def forbidden_by(flag: str | None) -> Iterator[None]:
-    """Refuse the code of stored runs in this block, if there is a flag that says so."""
+    """Refuse the code of all stored runs in this block, if there is a flag that says so."""
     token = _forbidden_by.set(flag)
     try:
         yield
@@ -35,25 +36,38 @@ def forbidden_by(flag: str | None) -> Iterator[None]:
         _forbidden_by.reset(token)
 
 
-def note_files(files: Iterable[Path], run: Path) -> None:
-    """Remember that the spec of a stored run names these files."""
-    _runs_by_file.update({file.absolute(): run for file in files})
+@contextmanager
+def trusting() -> Iterator[None]:
+    """Allow the code of all stored runs in this block, and in the processes that it starts."""
+    before = os.environ.get(TRUST_VARIABLE)
+    os.environ[TRUST_VARIABLE] = "1"
+    try:
+        yield
+    finally:
+        del os.environ[TRUST_VARIABLE]
+        if before is not None:
+            os.environ[TRUST_VARIABLE] = before
 
 
-def before_loading(file: Path) -> None:
-    """Announce a Python file if a stored run has named it. Raises ForbiddenError."""
-    if (run := _runs_by_file.pop(file, None)) is not None:
-        announce(str(file), run)
+def forbidder() -> str | None:
+    """Return the flag or variable by which the user has forbidden the code of all runs, if any."""
+    return _forbidden_by.get() or (FORBID_VARIABLE if _is_set(FORBID_VARIABLE) else None)
 
 
-def announce(code: str, run: Path) -> None:
-    """Say on standard error that this code of a run is about to start. Raises ForbiddenError."""
-    # The run chooses the name, which must not be able to erase the line on a terminal.
-    shown = code if code.isprintable() else repr(code)
-    is_set = os.environ.get(VARIABLE, "") not in ("", "0")
-    if forbidder := _forbidden_by.get() or (VARIABLE if is_set else None):
-        raise ForbiddenError(
-            f"{run}: needs to execute {shown}, which {forbidder} forbids; read that code, and "
-            f"repeat the command without {forbidder} if you trust it"
-        )
-    print(f"note: executing {shown}, as the run {run} requires", file=sys.stderr, flush=True)
+def is_trusting() -> bool:
+    """Whether the user has allowed the code of all runs."""
+    return _is_set(TRUST_VARIABLE)
+
+
+def note_file(file: Path, gate: Callable[[], Path]) -> None:
+    """Have `gate` called before this file is executed; see `cleared`."""
+    _gates[file.absolute()] = gate
+
+
+def cleared(file: Path) -> Path:
+    """Return the path from which to execute a Python file. Raises ForbiddenError."""
+    return _gates[file]() if file in _gates else file
+
+
+def _is_set(variable: str) -> bool:
+    return os.environ.get(variable, "") not in ("", "0")
