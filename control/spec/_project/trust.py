@@ -116,9 +116,9 @@ class _Run:
             raise run_code.ForbiddenError(f"{needs}, which {forbidder} forbids")
         if not (run_code.is_trusting() or self._is_original or code in self._sealed or is_users()):
             raise run_code.ForbiddenError(
-                f"{needs}, which is not from your project or its git history, or comes with files "
-                f"that are not. If you trust this run, add {run_code.TRUST_FLAG} (for pytest and "
-                f"scripts, set {run_code.TRUST_VARIABLE}=1)"
+                f"{needs}, but the code of this run is not all from the project in the current "
+                f"folder or its git history. If you trust the run, add {run_code.TRUST_FLAG} (for "
+                f"pytest and scripts, set {run_code.TRUST_VARIABLE}=1)"
             )
 
     def has_users(self, file: Path, *, or_copy: bool) -> bool:
@@ -163,11 +163,12 @@ class _Run:
             return False
         if not tested.seal and Path(tested.run) == self._folder:
             return not places.missing(self._in_project)
-        stored, top = sources.contents_of(self._folder).values(), _project() or self._folder
-        is_masked = any(MARK.encode() in content for content in stored)
-        code = {top / name: found for name, found in tested.files.items() if name.endswith(".py")}
-        return is_masked and all(
-            os.path.isfile(file) and file_hash(file) == found for file, found in code.items()
+        stored, top = sources.contents_of(self._folder), _project() or self._folder
+        checksums = {top / name: checksum for name, checksum in tested.files.items()}
+        return any(MARK.encode() in content for content in stored.values()) and all(
+            os.path.isfile(file) and file_hash(file) == checksum
+            for file, checksum in checksums.items()
+            if sources.name_of(file, [*stored])
         )
 
     def _is_plain_argument(self, word: str) -> bool:

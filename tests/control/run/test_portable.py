@@ -34,6 +34,7 @@ from labrys.control.store.run_directory import (
 from labrys.control.store.run_files import read_run
 from labrys.control.systems import own_file
 from labrys.control.systems._programs import checksums
+from labrys.control.systems._programs.run_code import trusting
 from labrys.control.systems.registry import find_system
 
 SYSTEM = """
@@ -136,6 +137,7 @@ def downloaded(run, into, monkeypatch):
 def without_project(run, project, monkeypatch):
     moved = downloaded(run, project.with_name("elsewhere"), monkeypatch)
     shutil.rmtree(project)
+    monkeypatch.setenv("LABRYS_TRUST_RUN", "1")
     return moved
 
 
@@ -192,7 +194,7 @@ def test_further_seeds_neither_ask_git_nor_read_the_program(project, monkeypatch
     monkeypatch.setattr(checksums, "_LARGE_BYTES", -1)
     options = {"upload": "../bin/db"}
     first = read_tested(installed(system_options=options).path)
-    monkeypatch.setattr(_git, "_git", None)
+    monkeypatch.setattr(_git, "call", None)
     monkeypatch.setattr(checksums, "_computed", None)
     monkeypatch.setattr(checksums, "_known", {})  # as in the process of a suite's next run
     second = read_tested(installed(system_options=options).path)
@@ -309,7 +311,8 @@ def test_a_project_that_was_copied_has_its_own_files(project, monkeypatch, tmp_p
     inside = installed().path.relative_to(project)
     copy = Path(shutil.copytree(project, tmp_path / "copy", symlinks=True))
     monkeypatch.chdir(tmp_path)
-    assert RunDirectory(copy / inside).spec().system == str(copy / "tests/db.py")
+    with trusting():
+        assert RunDirectory(copy / inside).spec().system == str(copy / "tests/db.py")
     monkeypatch.chdir(copy)
     assert RunDirectory(project / inside).spec().system == str(project / "tests/db.py")
 
@@ -377,7 +380,7 @@ def test_a_run_alone_replays_to_the_byte_and_names_an_edit(tmp_path, monkeypatch
     labrys("test", "--system", "./mydb.py", *short)
     run = downloaded(find_run("latest", Path("runs")), tmp_path / "elsewhere", monkeypatch)
     renamed = project.rename(tmp_path / "renamed")
-    done = labrys("replay", "artifact")
+    done = labrys("replay", "artifact", "--trust-run")
     assert done.stdout.endswith(f"replay     identical to {run.path}\n"), done.stdout + done.stderr
     with (renamed / "mydb_service.py").open("a") as service:
         service.write("# edited\n")
