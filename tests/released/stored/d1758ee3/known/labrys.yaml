@@ -1,0 +1,2 @@
+known_bugs:
+  - {name: "linearizable:lost", tests: ["forgetful"], faults: ["kill"]}
