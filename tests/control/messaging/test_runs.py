@@ -61,13 +61,13 @@ def test_a_node_that_does_not_start_gets_one_sentence(tmp_path):
 def test_no_process_and_no_folder_outlives_a_killed_labrys(tmp_path):
     stubborn = 'trap "" HUP TERM; (setsid sleep 300 &); : >started; kill -STOP $$'
     run = run_of(tmp_path, script(tmp_path, stubborn), "--nodes", "1")
-    find = partial(Path(gettempdir()).glob, f"labrys-local-*-{run.process.pid}-*/n0/started")
+    find = partial(Path(gettempdir()).glob, f"labrys-local-*-{run.process.pid}-*/n0/data/started")
     eventually(lambda: [*find()], "it starts", alive=run.process)
     (started,) = find()
     run.process.kill()
     run.end()
     eventually(lambda: not run.processes(), "all processes end")
-    assert not started.parent.exists()
+    assert not started.parents[2].exists()
 
 
 @pytest.mark.integration(needs="simulator")
