@@ -37,10 +37,10 @@ def stored(tmp_path):
     def after(patterns, write):
         said, system = [], type("Logging", (ProcessSystem,), {"log_files": patterns})(env)
         files = log_files.LogFiles(NETNS, system, said.append)
-        files.begin()
+        files.begin(tmp_path)
         write(Path(env.home("n1")))
         files.end()
-        files.store(tmp_path)
+        files.complete(tmp_path)
         found = read_log_files(tmp_path).get("n1", {})
         return {
             Path(path).name: [line for line in lines if not line.startswith(STARTED)]

@@ -84,6 +84,9 @@ def test_a_whole_run_has_no_secret_and_can_be_checked(env):
     assert not captured or b'"access_token": "*****' in (run / "packets/n1.pcap").read_bytes()
     assert labrys("check", "latest").returncode == 1
     assert env != "sim" or "identical to" in labrys("replay", "latest").stdout
+    for file in Path().glob("*.py"):
+        file.unlink()
+    assert "it needs chatty_settings.py, but" in labrys("check", "latest", "--trust-run").stderr
 
 
 @pytest.mark.parametrize("env", [SIM, NETNS])
