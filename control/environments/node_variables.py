@@ -7,13 +7,14 @@ import os
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import cache
 from typing import Final
 
 from labrys.control._secrets import variables
 from labrys.control._secrets.credentials import is_secret_name
 
 _OF_ANY_PROGRAM: Final = re.compile(
-    r"HOME|USER|LOGNAME|TMPDIR|TZ|LANG|LANGUAGE|LC_[A-Z]+|LOCALE_ARCHIVE|XDG_[A-Z]+_HOME"
+    r"HOME|USER|LOGNAME|TMPDIR|TZ|LANG|LANGUAGE|LC_\w+|LOCALE_ARCHIVE|XDG_[A-Z]+_HOME"
     r"|(LD_LIBRARY_|NODE_|GEM_|CLASS|GO)?PATH|NIX_LD(_LIBRARY_PATH)?|XTABLES_LIBDIR"
     r"|PYTHON[A-Z]+|VIRTUAL_ENV|CONDA_PREFIX|(JAVA|GEM|CARGO|RUSTUP)_HOME|(GO|DOTNET_|PYENV_)ROOT"
     r"|RUBYLIB|PERL5LIB"
@@ -37,7 +38,7 @@ def for_node(script: str = "") -> dict[str, str]:
         name: os.environ[name]
         for name in os.environ
         if name in variables.named
-        or _OF_ANY_PROGRAM.fullmatch(name)
+        or _is_of_any_program(name)
         or (_installations and _is_of_installers(name))
     }
 
@@ -54,5 +55,11 @@ def installing() -> Iterator[None]:
         _installations.pop()
 
 
+@cache
+def _is_of_any_program(name: str) -> bool:
+    return _OF_ANY_PROGRAM.fullmatch(name) is not None and not is_secret_name(name)
+
+
+@cache
 def _is_of_installers(name: str) -> bool:
     return _OF_INSTALLERS.fullmatch(name) is not None and not is_secret_name(name)
