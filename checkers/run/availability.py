@@ -142,7 +142,9 @@ class _Demand:
     def see(self, operation: Operation) -> None:
         if self._least and operation.completion is not None:
             self._ended.ops += 1
-            self._ended.ok += (is_answered := was_answered(operation))
+            # No model can tell whether a store was right to abort.
+            is_answered = was_answered(operation) and error_code(operation.completion) != "conflict"
+            self._ended.ok += is_answered
             if not is_answered and self._first_failure is None:
                 self._first_failure = operation
 

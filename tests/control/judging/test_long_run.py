@@ -59,6 +59,7 @@ def test_figures_are_those_that_an_earlier_version_computed_from_the_whole(path:
     run = RunDirectory(path)
     found = as_json(judged(run, as_long=True))
     recorded = as_json(run.stored_results().checkers)
+    found["perf"]["data"].pop("latency_with_timeouts_ms", None)  # which that version did not have
     for name in ("stats", "errors", "perf"):
         for finding in found[name].get("findings", ()):
             del finding["kind"]  # which that version did not have
