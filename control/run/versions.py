@@ -122,11 +122,16 @@ def _of_tested(old: Tested, new: Tested, *, has_failed: bool = False) -> Iterato
         found = [
             f"{name} ({before[:_DIGEST_MAX]}, now {after[:_DIGEST_MAX] if after else 'not used'})"
             for name, before, after in pairs
-            if before and before != after and (after or has_failed)
+            if before and not (after and _are_alike(before, after)) and (after or has_failed)
         ]
         yield from found[:_OF_A_KIND_MAX]
         if more := len(found[_OF_A_KIND_MAX:]):
             yield f"{more} more of these"
+
+
+def _are_alike(checksum: str, other: str) -> bool:
+    """A run has only the first digits for a file that it may not store."""
+    return checksum.startswith(other) or other.startswith(checksum)
 
 
 def _of_versions(was: Mapping[str, Any], now: Mapping[str, Any]) -> list[str]:

@@ -3,6 +3,7 @@
 import os
 import sys
 from collections.abc import Hashable, Iterator, Mapping
+from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -18,6 +19,8 @@ from labrys.control.run._experiments.own_errors import told_by_line
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec._project.tested import Tested, read_tested
 from labrys.control.spec.spec import Spec
+from labrys.control.store._provenance.ignored import ignored
+from labrys.control.store._provenance.imports import is_installed
 from labrys.control.systems import own_file
 from labrys.control.temporary import temporary_folder
 
@@ -34,6 +37,8 @@ class Rehearsal(msgspec.Struct, frozen=True):
     tested: Tested | None
     used: list[str]
     """The paths that it is known to have read or executed."""
+    ignored: set[Path]
+    """Those of them that git ignores."""
     contents: Mapping[Hashable, Any]
     """What it has looked up for simulated containers."""
     variables: dict[str, str]
@@ -72,13 +77,15 @@ def rehearse(spec: Spec) -> Rehearsal:
         recorded = [os.path.join(record.project, name) for name in record.files | record.programs]
     versions = results["versions"]
     mapped = [name for name in versions if name.startswith("/")]
+    used = sorted({*recorded, *mapped, *_read_by_python()})
     return Rehearsal(
         verdict=results["verdict"],
         why=text.reason(results),
         installed=versions.get("files of the program"),
         client=versions.get("files of the client"),
         tested=record,
-        used=sorted({*recorded, *mapped, *_read_by_python()}),
+        used=used,
+        ignored=ignored(it for it in map(Path, used) if it.is_absolute() and not is_installed(it)),
         contents=dict(contents.known),
         variables=dict(read_by_clients),
         labels=masking.labels_in(repr((spec, contents.known, read_by_clients))),

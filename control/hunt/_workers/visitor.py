@@ -27,6 +27,7 @@ from labrys.control.hunt._workers.rehearsal import rehearse
 from labrys.control.sim.own.requirements import isolated
 from labrys.control.spec._project import secret_options
 from labrys.control.spec.spec import Spec, fetch_for
+from labrys.control.store._provenance import ignored
 from labrys.control.temporary import temporary_folder
 
 _R = TypeVar("_R")
@@ -144,6 +145,7 @@ def _move_in(
     trees.borrowed.update(lent)
     os.environ.update(own.rehearsal.variables)
     masking.adopt(own.rehearsal.labels)
+    ignored.on_users_machine.update(own.rehearsal.ignored)
     secret_options.may_remember = False
     sys.path += [folder for folder in own.python_path if folder not in sys.path]
     os.environ["PATH"] = os.pathsep.join([*own.path, *os.get_exec_path()])

@@ -14,6 +14,9 @@ from labrys.control.spec._project.tested import checkout_around
 _TIMEOUT_S: Final = 10.0
 _OF_HOOKS: Final = {"GIT_DIR", "GIT_INDEX_FILE", "GIT_WORK_TREE", "GIT_LITERAL_PATHSPECS"}
 
+on_users_machine: set[Path] = set()
+"""For a worker, which has the files of a test but not their checkout."""
+
 
 def ignored(files: Iterable[Path]) -> set[Path]:
     """Return the files that git ignores, or that are links to such files."""
@@ -21,11 +24,11 @@ def ignored(files: Iterable[Path]) -> set[Path]:
     by_checkout: dict[Path | None, list[Path]] = {}
     for place in sorted({place for its in places.values() for place in its}):
         by_checkout.setdefault(checkout_around(place.parent), []).append(place)
-    found: set[Path] = set()
+    found = on_users_machine.copy()
     for top, its in by_checkout.items():
         rules = tuple(_rules(folder) for folder in sorted({up for it in its for up in it.parents}))
         found.update(_ignored_in(top, tuple(its), rules) if top else ())
-    return {file for file, its in places.items() if its & found}
+    return {file for file, its in places.items() if file in found or its & found}
 
 
 @lru_cache(maxsize=16)

@@ -30,7 +30,7 @@ BUILD: Final = "LABRYS_BUILD"
 """The environment variable with the folder of the commit under test, if that is another one."""
 _DIRTY_MAX: Final = 20
 _OTHER_DIGITS: Final = 4
-"""Of a file that is not code: enough to notice a change, too few to confirm a guessed password."""
+"""Of a file that a run does not store: enough to notice a change, too few to confirm a guess."""
 
 
 def write_tested(
@@ -52,8 +52,13 @@ def write_tested(
     project = Path(tested.project)
     code = {project / name: found for name, found in tested.files.items() if name.endswith(".py")}
     if is_file(spec.system) or is_file(spec.workload):
-        sources = tuple((file, code[file]) for file in storable(code, project))
-        if sources:
+        kept = storable(code, project)
+        files = {
+            name: found if Path(os.path.normpath(project / name)) in kept else found[:_OTHER_DIGITS]
+            for name, found in tested.files.items()
+        }
+        tested = msgspec.structs.replace(tested, files=files)
+        if sources := tuple((file, code[file]) for file in kept):
             packed = _packed(sources, project, len(known_values()))
             (run_dir / _sources.SOURCES).write_bytes(packed)
     write_sealed(run_dir, tested, msgspec.structs.asdict(without_secrets(spec)))

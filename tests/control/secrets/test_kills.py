@@ -14,6 +14,7 @@ from tests.containers.engine import node_image
 from tests.control.secrets.test_no_leaks import files_with
 from tests.whole_runs import LABRYS, eventually, labrys
 
+from labrys.control.spec._project.tested import read_tested
 from labrys.control.store import dead_runs
 
 pytestmark = pytest.mark.integration
@@ -77,6 +78,7 @@ def test_a_whole_run_has_no_secret_and_can_be_checked(env):
     assert [file.name for file in run.glob("data/n1/*")] == ["wal"]
     with zipfile.ZipFile(run / "sources.zip") as sources:
         assert sorted(sources.namelist()) == ["chatty.py", "chatty_service.py"]
+    assert len(read_tested(run).files["chatty_settings.py"]) == 4
     assert "CHAT_HOOK" not in log()
     of_node, of_script = (line for line in log().splitlines() if "PATH" in line)
     assert ("PIP_TIMEOUT" in of_node, "PIP_TIMEOUT=17" in of_script) == (False, True)

@@ -145,6 +145,10 @@ def test_the_pytest_fixture():
 
 def test_a_worker_gets_the_variables_and_keeps_nothing(tmp_path, monkeypatch):
     Path(".env").unlink()
+    subprocess.run(["git", "init", "-q"], check=True)
+    Path(".gitignore").write_text("mine.py\n")
+    Path("mine.py").write_text("# DUMMY notes\n")
+    Path("leaky.py").write_text(f"{Path('leaky.py').read_text()}import mine\n")
     (folder := tmp_path / "cluster").mkdir()
     cluster = DaskCluster(folder)
     try:
