@@ -26,6 +26,8 @@ from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.report._diagram.page import DIAGRAM, diagram_page
 from labrys.control.report._diagram.rows import Focus, diagram_of
 from labrys.control.report.labels import one_line
+from labrys.control.run._diagnostics.tested import files_read
+from labrys.control.run._diagnostics.users_files import remove_ignored
 from labrys.control.run.replay import recorded_for
 from labrys.control.sim._inspection.debugging import Session
 from labrys.control.sim.base_environment import BaseEnvironment
@@ -337,6 +339,7 @@ class _Halt:
                 store_logs(private, found=found)
                 for name in env.machines:
                     remove_secret_files(private / name, found)
+                    remove_ignored(private / name, files_read())
                     shutil.move(private / name, private / "nodes" / name / "home")
                 shutil.copytree(private / "nodes", fresh, symlinks=True, copy_function=_copy_sparse)
             (fresh / _STACKS).write_text(found.hide(masked(_text(self.nodes))))

@@ -51,7 +51,7 @@ def learn_own_code(code: Sequence[Path], read: Iterable[str]) -> None:
     The rest of their text stays visible, because the test needs its values on every machine.
     """
     paths = [path for path in sorted(read) if "/site-packages/" not in path]
-    versions = tuple(map(_version_of, (*code, *paths)))
+    versions = tuple(map(_version_of, (*map(str, code), *paths)))
     if not masking.is_new((tuple(code), versions, tuple(os.environb.items()))):
         return  # A hunt resolves its spec many times for each seed.
     files = [*map(Path, paths)]
@@ -131,7 +131,7 @@ def _learn_variables(file: Path) -> None:
         masking.learn({name: value})
 
 
-def _version_of(file: str | Path) -> tuple[object, ...]:
+def _version_of(file: str) -> tuple[object, ...]:
     with suppress(OSError, ValueError):
         facts = os.stat(file)
         return file, facts.st_mtime_ns, facts.st_size

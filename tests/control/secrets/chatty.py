@@ -16,7 +16,7 @@ class Chatty(ProcessSystem):
 
     def install(self, node):
         source = Path(__file__).with_name("chatty_service.py").read_bytes()
-        self.upload(node, {"service.py": source})
+        self.upload(node, {"service.py": source, "mine.txt": Path("my_settings.txt").read_bytes()})
         self.run(node, f"env >{self.home(node)}/install.env")
 
     def command(self, node):

@@ -23,6 +23,16 @@ TEST = ("test", "--system", "./chatty.py", "--seed", "1", "--rate", "30")
 SIM = pytest.param("sim", marks=pytest.mark.integration(needs="simulator"))
 NETNS = pytest.param("netns", marks=pytest.mark.integration(needs="netns"))
 
+LISTING = """
+import chatty
+
+class Listing(chatty.Chatty):
+    offers = frozenset({"get", "put"})
+    client = chatty.ProcessSystem.client
+
+    def client_command(self, node):
+        return ["sh", "-c", "env >&2; read request; echo nonsense"]
+"""
 BY_HAND = """
 import os, pytest
 
@@ -42,7 +52,8 @@ def project(tmp_path, monkeypatch):
     for name in ("chatty.py", "chatty_service.py"):
         shutil.copy(Path(__file__).with_name(name), name)
     Path("chatty_settings.py").write_text('UPSTREAM = "DUMMYq7Hw2Lx9Vt4Z"\n')
-    Path(".gitignore").write_text("*_settings.py\n")
+    Path("my_settings.txt").write_text("DUMMY notes")
+    Path(".gitignore").write_text("*_settings.*\n")
     subprocess.run(["git", "init", "-q"], check=True)
     given = {"SHOP_TOKEN": "DUMMY-token-1", "SHOP_MODE": "named", "PIP_TIMEOUT": "17"}
     for name, value in (given | {"CHAT_HOOK": "DUMMY-hook", "TMPDIR": tmp_path / "tmp"}).items():
@@ -85,7 +96,11 @@ def test_a_whole_run_has_no_secret_and_can_be_checked(env):
     assert of_node.endswith("named" if env == "netns" else "None")
     assert not captured or b'"access_token": "*****' in (run / "packets/n1.pcap").read_bytes()
     assert labrys("check", "latest").returncode == 1
-    assert env != "sim" or "identical to" in labrys("replay", "latest").stdout
+    if env == "sim":
+        assert "identical to" in labrys("replay", "latest").stdout
+        labrys("replay", "latest", "--until", "violation")
+        home = {file.name for file in Path("runs").glob("chatty*/*/until-*/n1/home/*")}
+        assert ("service.py" in home, "mine.txt" in home, leaks()) == (True, False, [])
     for file in Path().glob("*.py"):
         file.unlink()
     assert "it needs chatty_settings.py, but" in labrys("check", "latest", "--trust-run").stderr
@@ -99,6 +114,15 @@ def test_a_test_with_the_fixture_has_no_secret(env, monkeypatch):
     done = subprocess.run(words, capture_output=True, text=True, check=False)
     assert "is_silent" in done.stdout
     assert ("[masked:SHOP_VISITOR]" in log(), "issued [masked:" in log()) == (True, True)
+    assert leaks() == []
+
+
+@pytest.mark.integration(needs="netns")
+def test_a_client_program_logs_no_variable_that_looks_random(monkeypatch):
+    monkeypatch.setenv("CHAT_HOOK", "https://chat.example.invalid/DUMMYx81Kq7Pw3Nb5")
+    Path("listing.py").write_text(LISTING)
+    labrys("test", "--system", "./listing.py", "--env", "netns", "--time-limit", "0.5")
+    assert "CHAT_HOOK=[masked:" in Path("runs/latest/clients.log").read_text()
     assert leaks() == []
 
 
