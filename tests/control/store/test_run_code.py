@@ -79,7 +79,7 @@ def _in_a_folder(tmp_path, monkeypatch):
     monkeypatch.delenv("LABRYS_NO_RUN_CODE", raising=False)
     monkeypatch.setattr(sys, "path", [*sys.path])
     yield
-    sys.modules.pop("db_helper", None)
+    sys.modules.pop("neighbour_of_db", None)
 
 
 def make(more="", **fields):
@@ -101,7 +101,7 @@ def forget_files():
     own_file._load.cache_clear()
     for path in [path for path in own_file._loaded if Path(path).is_relative_to(Path.cwd().parent)]:
         del own_file._loaded[path]
-    sys.modules.pop("db_helper", None)
+    sys.modules.pop("neighbour_of_db", None)
 
 
 def from_a_colleague(more="", **fields):
@@ -394,12 +394,14 @@ def test_masked_files_are_replaced_by_the_projects():
 
 
 def test_every_stored_file_must_equal_the_projects():
-    Path("db_helper.py").write_text("")
-    from_a_colleague(f"{CHECKER}\nimport db_helper")
+    Path("neighbour_of_db.py").write_text("")
+    from_a_colleague(f"{CHECKER}\nimport neighbour_of_db")
     assert verdict_of(RUN) == "invalid"
     forget_files()
     with zipfile.ZipFile(RUN / "sources.zip", "a") as archive:
-        archive.writestr("db_helper/__init__.py", "import sys; print('executed', file=sys.stderr)")
+        archive.writestr(
+            "neighbour_of_db/__init__.py", "import sys; print('executed', file=sys.stderr)"
+        )
     assert_refused("check", RUN)
 
 
@@ -419,10 +421,10 @@ def test_a_version_in_the_git_history_is_the_users():
 
 
 def test_a_file_that_lies_in_the_run_is_never_imported():
-    optional = "try:\n    import db_helper\nexcept ImportError:\n    pass"
+    optional = "try:\n    import neighbour_of_db\nexcept ImportError:\n    pass"
     beside = "sys.path.insert(0, __file__.rpartition('/')[0])"
     from_a_colleague(f"{CHECKER}\n{beside}\n{optional}")
-    (RUN / "db_helper.py").write_text("raise SystemExit('imported')")
+    (RUN / "neighbour_of_db.py").write_text("raise SystemExit('imported')")
     assert verdict_of(RUN) == "invalid"
 
 
