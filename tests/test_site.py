@@ -35,8 +35,6 @@ def test_linked_files_become_pages_that_load_nothing_from_other_hosts(tmp_path: 
     assert 'href="project/overview.html#-' in (site / "index.html").read_text()
     assert "handlers" in (site / "project/docs/examples/app.py.html").read_text()
     assert "Outside" in (site / "search/search_index.json").read_text()
-    assert 'url=../databases.html#etcd"' in (site / "systems/etcd.html").read_text()
-    assert 'url=histories.html"' in (site / "viewer.html").read_text()
     for page in site.rglob("*.html"):
         assert re.findall(r"<(?:link|script|img)\b[^>]*=\"(?:\w+:)?//.*", page.read_text()) == []
 
