@@ -1,6 +1,7 @@
 """The process that judges a run while it goes on."""
 
 import signal
+import subprocess
 import sys
 import threading
 from pathlib import Path
@@ -63,3 +64,10 @@ def test_what_cannot_be_judged_on_the_way_is_said_once(tmp_path: Path) -> None:
     beside.close()
     assert len(said) == 1
     assert said[0].startswith("the live check crashed, ")
+
+
+def test_it_ends_if_its_run_was_killed_before_it_could_watch_for_that(tmp_path: Path) -> None:
+    run = create_run(tmp_path, resolve({"env": "sim", "workload": "queue", "seed": 1}))
+    Recorder(run.history).close()
+    command = [sys.executable, "-m", Beside.__module__, str(run.path), "0"]
+    assert subprocess.run(command, timeout=100, check=False).returncode == 0
