@@ -53,6 +53,8 @@ class Cause(StrEnum):
     """The form of the history allows no decision, for example because values repeat."""
     SHARED_FILE = "shared-file"
     """Simulated nodes shared a file that each would have on its own machine."""
+    UNSTATED = "unstated"
+    """The verdict depends on something that the user has not stated."""
     OTHER = "other"
     """The checker named no cause."""
     UNSUPPORTED = "unsupported"

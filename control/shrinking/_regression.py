@@ -86,7 +86,7 @@ def regression_test(
         with runner_of(results, failure, Event(), player) as runs:
             sighting = _confirmed(runs, run).sighting
             small, to_the_end = RunDirectory(runs.failed.path.resolve()), runs.went_to_the_end
-            # The same system calls and history give the same verdict, without its control runs.
+            # The same system calls and history give the same verdict.
             repetition = repetition_of(small, to_the_end=to_the_end)
             if repetition.difference:
                 with from_nothing(small, to_the_end=to_the_end, is_judged=True) as again:

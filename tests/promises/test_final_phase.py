@@ -27,7 +27,8 @@ def test_an_interrupted_creation_is_absent_or_complete(tmp_path, bug, verdict):
 
 
 @pytest.mark.parametrize(("bug", "verdict"), [("mails-twice", "invalid"), ("none", "valid")])
-def test_a_job_may_be_delivered_late_but_not_run_twice(tmp_path, bug, verdict):
+def test_a_job_may_be_delivered_late_but_not_run_twice(tmp_path, monkeypatch, bug, verdict):
+    monkeypatch.setenv("CHECKOUTS_KEPT_S", "inf")
     run = checkouts(tmp_path, bug, DURING_MAIL)
     assert run.verdict == verdict, run.output
     assert ("row['mails'] is 2" in run.output) == (bug == "mails-twice")
@@ -39,13 +40,12 @@ def test_a_stated_limit_holds_in_the_simulator_too(tmp_path):
     assert "after 10 s without a fault" in run.output
 
 
-@pytest.mark.parametrize(("bug", "verdict"), [("expires", "valid"), ("closes", "unknown")])
-def test_what_time_alone_changes_is_no_violation(tmp_path, bug, verdict):
-    """A closed checkout still exists and breaks an invariant, so labrys has to ask."""
+@pytest.mark.parametrize("bug", ["expires", "closes"])
+def test_what_time_alone_may_have_changed_is_a_question(tmp_path, bug):
     run = checkouts(tmp_path, bug, 3)
-    assert run.verdict == verdict, run.output
-    assert (QUESTION in run.output) == (verdict == "unknown")
-    assert "set keeps_data_s = math.inf" in run.output
+    assert run.verdict == "unknown", run.output
+    assert QUESTION in run.output
+    assert "keeps_data_s = math.inf" in run.output
 
 
 def test_a_late_job_does_not_turn_a_change_with_time_into_a_violation(tmp_path):
@@ -65,11 +65,11 @@ def test_a_stated_lifetime_settles_the_question(tmp_path, monkeypatch, lifetime_
     [
         ("none", "valid"),
         ("closes", "unknown"),
-        ("mails-twice", "invalid"),
+        ("mails-twice", "unknown"),
         ("stays-locked", "unknown"),
     ],
 )
 def test_old_objects_are_used_after_a_late_job_unless_they_have_expired(tmp_path, bug, verdict):
     run = checkouts(tmp_path, bug, DURING_MAIL, "audits")
     assert run.verdict == verdict, run.output
-    assert (QUESTION in run.output) == (bug == "closes")
+    assert (QUESTION in run.output) == (bug in ("closes", "mails-twice"))

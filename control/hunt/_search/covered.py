@@ -38,7 +38,7 @@ class Covered(msgspec.Struct, frozen=True):
     fired_timers: list[str] = []
     """The roles whose long waits have ended in some seed."""
     expired: list[str] = []
-    """Notes on data that disappeared while hours passed, and that may rightly have expired."""
+    """The question about old data that disappeared, if the system has stated no lifetime."""
     largest_value_bytes: int = 0
     """The size of the largest value that the system has acknowledged."""
     activities: _Counts = {}

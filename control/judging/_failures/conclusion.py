@@ -17,7 +17,6 @@ from labrys.checkers.verdict import EXIT_CODES, CheckResult, Finding, Verdict
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.errors import EXIT_INTERRUPTED
 from labrys.control.judging._failures.names import failures_of, findings_of
-from labrys.control.judging._rules.expiry import assumption
 from labrys.control.report import text
 from labrys.control.report._wording.failed_set_up import worth_showing
 from labrys.control.report._wording.survived_errors import survived_lines
@@ -60,9 +59,8 @@ def conclusion(
     if verdict is Verdict.INVALID and run.has_spec:
         lines += _next_commands(shlex.quote(where), ended)
     code = EXIT_INTERRUPTED if ended.interrupted else EXIT_CODES[verdict]
-    assumed = assumption(ended.checkers) if verdict is Verdict.VALID else ""
     lines.append(f"report     {where}/report.html")
-    lines.append(f"labrys: seed {ended.seed}  {word}  exit {code}{assumed}")
+    lines.append(f"labrys: seed {ended.seed}  {word}  exit {code}")
     return "\n".join(lines)
 
 

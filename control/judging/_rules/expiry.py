@@ -1,10 +1,9 @@
 """Does not convict a system for what the expiry of old data can explain.
 
 Models have no clock, so they expect every object to live for ever. When a run has violations, its
-checkers judge it again without the operations on expired objects. Those are the objects that a
-control run has shown to be expired, or else the ones that `Lifetimes` finds too old. What the
-checkers still find is a violation. If the system has not said how long it keeps data, the rest
-becomes a note where an experiment has shown an expiry, and a question where none could.
+checkers judge it again without the operations on objects that `Lifetimes` finds too old. What they
+still find is a violation. The rest is excused if the system has stated how long it keeps data, and
+is otherwise a question to the user.
 """
 
 import re
@@ -17,7 +16,6 @@ import msgspec
 from labrys.checkers import kinds
 from labrys.checkers._promises.kept import EVENTUALLY_WITHIN_S
 from labrys.checkers._promises.promise import Kind, Promise
-from labrys.checkers._support.final_phases import EXPIRY
 from labrys.checkers.checker import Checker
 from labrys.checkers.history import FINAL, FOREVER, MAIN, History, Operation
 from labrys.checkers.live._large.events import Events
@@ -36,7 +34,7 @@ from labrys.control.judging._rules.facts import Facts, Part, Results
 from labrys.control.judging._rules.lifetimes import Lifetimes, first_late_calls
 from labrys.control.judging._rules.remarks import duration_text
 
-NAME: Final = EXPIRY
+NAME: Final = "expiry"
 _OF_OUTCOMES: Final = (Stats.name, Availability.name, UnhandledErrors.name)
 _CREDENTIALS: Final = re.compile(
     r"\b(401|403|419)\b|unauth|forbidden|certificate|credential|(token|session).{0,20}(expir|invalid)"
@@ -46,10 +44,13 @@ _CREDENTIALS: Final = re.compile(
 _GONE: Final = re.compile(r"\b(404|410)\b|not.?found|expired|assert|not-yet", re.IGNORECASE)
 _SERVER_ERROR: Final = re.compile(r"http-5|\b5\d\d (Server|Internal)")
 _HINT: Final = (
-    "if data must never expire, set keeps_data_s = math.inf in the system's class, which makes "
-    "this a failure; otherwise set keeps_data_s to its lifetime in seconds"
+    "add keeps_data_s = math.inf to the system's class if data must never expire, which makes this "
+    "a failure; otherwise set keeps_data_s to its lifetime in seconds"
 )
-_LAPSED_HINT: Final = "to test what happens after that, let the client log in again"
+_LAPSED_HINT: Final = (
+    "set keeps_data_s = math.inf in the system's class if nothing may expire, which makes this a "
+    "failure; otherwise let the client log in again"
+)
 _EXCUSED: Final = "nothing is wrong but what the expiry of data can explain"
 
 _Late = Mapping[str | None, int]
@@ -58,27 +59,31 @@ _Late = Mapping[str | None, int]
 
 def excuse_expiry(results: Results, facts: Facts) -> Results:
     """Judge again, without the operations that may have met expired data or credentials."""
-    failed = [
-        name for name, one in results.items() if one.verdict in (Verdict.INVALID, Verdict.UNKNOWN)
-    ]
-    if facts.lifetimes is None or not failed:
+    if (lifetimes := facts.lifetimes) is None:
         return results
-    events, lifetimes, doubtful = facts.events, facts.lifetimes, facts.doubtful or {}
-    expired = {**(facts.expired or {}), **doubtful}
-    is_kept = lifetimes.aging is not None and not lifetimes.aging.has_expired
-    goes_by_age = facts.expired is None or not (lifetimes.needs_control or is_kept)
+    failed = [
+        name
+        for name, one in results.items()
+        if one.verdict is Verdict.INVALID
+        or (one.verdict is Verdict.UNKNOWN and (lifetimes.is_stated or not one.is_vacuous))
+    ]
+    if not failed:
+        return results
+    events = facts.events
     lapse = _first_lockout(events.operations(), lifetimes)
     successors = {
         creation.key
-        for creation, first in reused_ids(events.operations(), facts.promise)
-        if goes_by_age and lifetimes.is_too_old(first.invoke.time, ended(creation).time)
+        for creation, first in _reused_ids(events.operations(), facts.promise)
+        if lifetimes.is_too_old(first.invoke.time, ended(creation).time)
     }
 
     def is_late(born_ns: int, one: Operation) -> bool:
-        if one.call >= expired.get(one.key, FOREVER) or one.key in successors:
-            return True
-        is_too_old = goes_by_age and lifetimes.is_too_old(born_ns, ended(one).time)
-        return is_too_old or _is_locked_out(one, lapse, lifetimes)
+        return (
+            one.key in successors
+            or lifetimes.is_too_old(born_ns, ended(one).time)
+            or (lapse is not None and one.call >= lapse.call)
+            or (not lifetimes.is_stated and _is_locked_out(one, lifetimes))
+        )
 
     late: dict[str | None, int] = {}
     for portion in events.in_portions():
@@ -104,55 +109,14 @@ def excuse_expiry(results: Results, facts: Facts) -> Results:
                 amended[checker.name] = _excused(found)
     amended |= _of_final_phase(results, events, late, is_lapsed=lapse is not None)
     excused = [results[name] for name in failed if amended[name].verdict is Verdict.VALID]
-    is_passed = all(one.verdict is not Verdict.INVALID for one in amended.values())
-    if expired or (excused and is_passed and (lapse or not lifetimes.is_stated)):
-        amended[NAME] = _note(excused, late, lifetimes, lapse, facts)
+    if excused and lapse is not None:
+        amended[NAME] = _question_of_credentials(lapse, lifetimes)
+    elif excused and not lifetimes.is_stated:
+        amended[NAME] = _question_of_data(excused, late, lifetimes, events)
     return amended
 
 
-def add_ages(results: Results, facts: Facts) -> Results:
-    """Say how old the object of a finding was, if the times of the history hide that."""
-    invalid = [name for name, one in results.items() if one.verdict is Verdict.INVALID]
-    if (lifetimes := facts.lifetimes) is None or lifetimes.is_stated or not invalid:
-        return results
-    keys = {one.key for name in invalid for one in results[name].findings}
-    born_ns: dict[str | None, int] = {}
-    for op in of_keys(facts.events._batches, keys - {None}):
-        born_ns.setdefault(op.key, op.time)
-    times_ns = {op.index: op.time for op in facts.named.ops}
-
-    def with_age(finding: Finding) -> Finding:
-        if finding.key is None or finding.key not in born_ns or finding.moment not in times_ns:
-            return finding
-        life = born_ns[finding.key], times_ns[finding.moment]
-        if not lifetimes.overlaps_age(*life):
-            return finding
-        age = duration_text(lifetimes.between_ns(*life) / 1e9)
-        first, newline, rest = finding.message.partition("\n")
-        line = (
-            f"With skipped time, {key_name(finding.key)} was {age} old by then. If it may expire, "
-            "set keeps_data_s in the system's class."
-        )
-        return msgspec.structs.replace(finding, message=f"{first}\n{line}{newline}{rest}")
-
-    return results | {
-        name: msgspec.structs.replace(
-            results[name], findings=tuple(map(with_age, results[name].findings))
-        )
-        for name in invalid
-    }
-
-
-def assumption(results: Mapping[str, CheckResult]) -> str:
-    """Return the end of a valid run's last line, if its verdict rests on an expiry."""
-    if NAME not in results:
-        return ""
-    if (age_s := results[NAME].data.get("age_s")) is None:
-        return "  (assuming that the clients' credentials may expire)"
-    return f"  (assuming that data may expire within {duration_text(age_s)}; see keeps_data_s)"
-
-
-def reused_ids(
+def _reused_ids(
     operations: Iterable[Operation], promise: Promise | None
 ) -> Iterator[tuple[Operation, Operation]]:
     """Yield each creation that got the id of an earlier object, with the creation of that object.
@@ -229,7 +193,7 @@ def _of_final_phase(
 ) -> Results:
     """Accept final reads and writes that failed because their objects were gone."""
     refused = [one for one in events._of_phase(FINAL) if not one.is_ok]
-    gone = {one.key for one in refused if one.key in old and looks_gone(one)}
+    gone = {one.key for one in refused if one.key in old and _looks_gone(one)}
     is_all_gone = bool(refused) and all(one.key in gone for one in refused)
     amended: Results = {}
     if (is_lapsed or is_all_gone) and "not_recovered" in results[_liveness.NAME].data:
@@ -252,81 +216,65 @@ def _says(pattern: re.Pattern[str], operation: Operation) -> bool:
     return pattern.search(error) is not None and _SERVER_ERROR.search(error) is None
 
 
-def looks_gone(operation: Operation) -> bool:
+def _looks_gone(operation: Operation) -> bool:
     """Whether an operation failed as it may on a missing object, even in a careless client."""
     is_said = _says(_GONE, operation) or _says(_CREDENTIALS, operation)
     return is_said or was_answered(operation) or _is_mistake(error_code(ended(operation)))
 
 
-def _is_locked_out(operation: Operation, lapse: Operation | None, lifetimes: Lifetimes) -> bool:
-    if lapse is not None and operation.call >= lapse.call:
-        return True
+def _is_locked_out(operation: Operation, lifetimes: Lifetimes) -> bool:
     return lifetimes.is_much_later(operation.invoke.time) and _says(_CREDENTIALS, operation)
 
 
 def _first_lockout(operations: Iterable[Operation], lifetimes: Lifetimes) -> Operation | None:
-    """Return the operation from which on the clients' own credentials were refused, if any."""
-    first, refused, others, has_other_key = None, 0, 0, False
+    """Return the operation from which on the clients' own credentials were refused, if any.
+
+    An expired object, such as a token, may be refused in the same words. So a young one has to be
+    among them.
+    """
+    born_ns: dict[str | None, int] = {}
+    first, refused, others, has_other_key, has_young = None, 0, 0, False, False
     for one in operations:
+        began_ns = born_ns.setdefault(one.key, one.invoke.time)
         if one.is_ok:
-            first, refused, others, has_other_key = None, 0, 0, False
-        elif _is_locked_out(one, None, lifetimes):
+            first, refused, others, has_other_key, has_young = None, 0, 0, False, False
+        elif _is_locked_out(one, lifetimes):
             first, refused = one if first is None else first, refused + 1
             has_other_key |= one.key != first.key
+            has_young |= not lifetimes.is_too_old(began_ns, ended(one).time)
         else:
             others += 1
-    return first if refused > others and has_other_key else None
+    return first if refused > others and has_other_key and has_young else None
 
 
-def _note(
-    excused: Sequence[CheckResult],
-    late: _Late,
-    lifetimes: Lifetimes,
-    lapse: Operation | None,
-    facts: Facts,
+def _question_of_credentials(lapse: Operation, lifetimes: Lifetimes) -> CheckResult:
+    after = duration_text(lifetimes.on_clocks_ns(lapse.invoke.time) / 1e9)
+    says = f"the clients' credentials were refused after {after}: {error_code(ended(lapse))}"
+    return CheckResult(Verdict.UNKNOWN, says, _LAPSED_HINT, cause=Cause.UNSTATED)
+
+
+def _question_of_data(
+    excused: Sequence[CheckResult], late: _Late, lifetimes: Lifetimes, events: Events
 ) -> CheckResult:
     """Say what disappeared after how long, and how to state whether it may."""
-    expired, doubtful = facts.expired or {}, facts.doubtful or {}
-    data: dict[str, Any] = {
-        "expired": [*map(list, expired.items())],
-        "doubtful": [*map(list, doubtful.items())],
-    }
-    if lapse is not None and not doubtful:
-        after = duration_text(lifetimes.on_clocks_ns(lapse.invoke.time) / 1e9)
-        says = f"the clients' credentials were refused after {after}: {error_code(ended(lapse))}"
-        return CheckResult(Verdict.VALID, says, _LAPSED_HINT, data=data)
     findings = [each for one in excused if one.verdict is Verdict.INVALID for each in one.findings]
-    suspects = _suspects(facts.events, late, findings, {*(doubtful or expired).values()})
-    shown = [one for one in suspects if one.call == (doubtful or expired).get(one.key)]
-    operation = shown[0] if shown else _showing(findings, suspects)
-    first = next(op for op in of_keys(facts.events._batches, [operation.key]) if op.is_client)
+    operation = _showing(findings, _suspects(events, late, findings))
+    first = next(op for op in of_keys(events._batches, [operation.key]) if op.is_client)
     age_s = lifetimes.between_ns(first.time, ended(operation).time) / 1e9
-    data |= {"key": operation.key, "age_s": round(age_s)}
     what = "data" if operation.key is None else key_name(operation.key)
-    change = (
+    says = (
         f"{what} was gone or changed after at most {duration_text(age_s)} ({operation.f}, op "
-        f"{ended(operation).index})"
+        f"{ended(operation).index}); labrys cannot tell whether that is a bug or an expiry"
     )
-    if shown and not doubtful:
-        why = "it also changes in a control run without faults"
-    elif lifetimes.aging is not None:
-        why = "new data also changed when it was left alone for that long"
-    elif facts.doubtful is None:
-        why = "it may have expired"
-    else:
-        says = f"{change}; labrys cannot tell whether that is a bug or an expiry"
-        return CheckResult(Verdict.UNKNOWN, says, _HINT, data=data, cause=Cause.AMBIGUOUS)
-    says = f"{change}; {why}, so this is not counted as a bug"
-    return CheckResult(Verdict.VALID, says, _HINT, data=data)
+    data = {"key": operation.key, "age_s": round(age_s)}
+    return CheckResult(Verdict.UNKNOWN, says, _HINT, data=data, cause=Cause.UNSTATED)
 
 
-def _suspects(
-    events: Events, late: _Late, findings: Sequence[Finding], calls: Collection[int]
-) -> list[Operation]:
-    """Return the late operations that these findings or calls may point to, the first one that
-    did not succeed, and the last one."""
+def _suspects(events: Events, late: _Late, findings: Sequence[Finding]) -> list[Operation]:
+    """Return the late operations that these findings may point to, the first one that did not
+    succeed, and the last one."""
     keys = {each.key for each in findings} - {None}
-    named = {*calls, *(index for each in findings for index in (*each.ops, each.moment))}
+    named = {index for each in findings for index in (*each.ops, each.moment)}
     found: list[Operation] = []
     last, has_failure = [], False
     for one in events.operations():

@@ -1,6 +1,6 @@
 """What the rules know about a run, apart from the results of its checkers."""
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 import msgspec
 
@@ -46,9 +46,6 @@ class Facts(msgspec.Struct, frozen=True):
     checkers: Sequence[Checker] = ()
     lifetimes: Lifetimes | None = None
     """The ages of the objects; None if no data may expire."""
-    expired: Mapping[str | None, int] | None = {}
-    doubtful: Mapping[str | None, int] | None = {}
-    """For both, see `Recorded`."""
     has_recovery_limit: bool = False
     """Whether the user or a built-in system has stated how long a recovery may take."""
     promise: Promise | None = None

@@ -1,8 +1,8 @@
 """For how long the objects of a run certainly have not expired.
 
-A system can state that with `keeps_data_s`. Otherwise age only makes an object a candidate for a
-control experiment: `labrys.control.run._lifecycle.expiry` in the simulator, and `aging` beside it
-on real nodes. There, the candidates are the objects that are over a minute old after a long outage.
+A system states that with `keeps_data_s`. Otherwise an object is in doubt once labrys has let much
+time pass in its life: with the fault `age`, with a long outage, or while it waits in the simulator
+for marked methods.
 """
 
 import math
@@ -21,10 +21,8 @@ from labrys.control.nemesis.process.kill import Kill
 from labrys.control.spec._scenario.scenario import Scenario
 
 SECOND_NS: Final = 10**9
-YOUNG_NS: Final = 5 * SECOND_NS
-"""No lifetime is taken to be shorter than this."""
 MINUTE_NS: Final = 60 * SECOND_NS
-_CLOCK_ERROR_NS: Final = SECOND_NS // 20
+"""A shorter lifetime has to be stated."""
 _LONG_OUTAGE_S: Final = 120
 
 
@@ -60,25 +58,22 @@ def can_expire(scenario: Scenario, faults: Sequence[FaultEvent]) -> bool:
     stated_s = _stated_s(scenario)
     if stated_s is not None:
         return stated_s < math.inf
-    is_marked = scenario.declared.promise is not None and scenario.backend.is_simulated
-    return is_marked or bool(long_outages(faults)) or any(one.kind == Age.kind for one in faults)
+    is_aged = any(one.kind == Age.kind for one in faults)
+    return is_aged or _waits_for_late_changes(scenario) or _has_long_outage(faults)
 
 
-def needs_aging(scenario: Scenario, faults: Sequence[FaultEvent]) -> bool:
-    """Whether only a wait on the real nodes of this run can tell an expiry from a loss."""
-    is_real = not scenario.backend.is_simulated
-    return is_real and _stated_s(scenario) is None and bool(long_outages(faults))
+def _waits_for_late_changes(scenario: Scenario) -> bool:
+    return scenario.declared.promise is not None and scenario.backend.is_simulated
 
 
-def long_outages(faults: Iterable[FaultEvent]) -> list[tuple[int, int]]:
-    """Return when each kill that lasted long enough for data to expire began and ended."""
+def _has_long_outage(faults: Iterable[FaultEvent]) -> bool:
+    """Whether a kill lasted long enough for data to expire."""
     began_ns: dict[int, int] = {}
-    found = []
     for event in (each for each in faults if each.kind == Kill.kind):
         length_ns = event.time - began_ns.setdefault(event.id, event.time)
         if event.stage is FaultStage.UNDONE and length_ns >= _LONG_OUTAGE_S * SECOND_NS:
-            found.append((began_ns[event.id], event.time))
-    return found
+            return True
+    return False
 
 
 class Lifetimes:
@@ -93,22 +88,18 @@ class Lifetimes:
     ) -> None:
         self._stated_s = _stated_s(scenario)
         self.is_stated = self._stated_s is not None
-        self.needs_control = scenario.backend.is_simulated and not self.is_stated
-        self._has_long_outage = bool(long_outages(faults))
+        self._has_long_waits = _waits_for_late_changes(scenario)
+        self._has_long_outage = _has_long_outage(faults)
         self._final_ns = phases.began_ns.get(FINAL, FOREVER)
         seen = (event.observed.get("clocks") for event in faults if event.kind == Age.kind)
         passages = [facts for facts in seen if isinstance(facts, dict) and facts.get("hops")]
         aged = [(at_ns, length_ns) for facts in passages for at_ns, length_ns in facts["hops"]]
         # A remark follows its skip, and the next operation may begin at the same time.
         waited = [(at_ns - 1, each.skipped_ns) for at_ns, each in remarks]
-        self.aging = next((each.aging for _, each in remarks if each.aging), None)
-        """What a wait on real nodes has shown."""
         hops = sorted(hop for hop in (*aged, *waited) if hop[1])
         self._aged_ns: list[int] = [at_ns for at_ns, _ in aged]
         self._hops_ns: list[int] = [at_ns for at_ns, _ in hops]
         self._sums_ns: list[int] = [0, *accumulate(length_ns for _, length_ns in hops)]
-        self._wall_ns = passages[0]["wall_ns"] if passages else 0
-        self._is_volatile = any(facts["is_volatile"] for facts in passages)
 
     def on_clocks_ns(self, time_ns: int) -> int:
         """Return how much time had passed by then on the clocks of the nodes."""
@@ -123,43 +114,24 @@ class Lifetimes:
         is_aged = bool(self._aged_ns) and time_ns > self._aged_ns[0]
         return is_aged or (self._has_long_outage and time_ns > MINUTE_NS)
 
-    def may_be_reset(self, born_ns: int, time_ns: int) -> bool:
-        """Whether something other than its age may rightly have changed an object by then.
-
-        Quotas are reset at full minutes of the calendar, and a system that need not keep its data
-        through a restart may drop it at any timer.
-        """
-        first = self._wall_ns + self.on_clocks_ns(born_ns) - _CLOCK_ERROR_NS
-        last = self._wall_ns + self.on_clocks_ns(time_ns) + _CLOCK_ERROR_NS
-        is_new_minute = max(first, 0) // MINUTE_NS != last // MINUTE_NS
-        return is_new_minute or (self._is_volatile and self.overlaps_age(born_ns, time_ns))
-
     def is_too_old(self, born_ns: int, time_ns: int) -> bool:
-        """Whether an object that was first used at `born_ns` may have expired by `time_ns`.
-
-        In a simulation, this is used only for the stored runs of releases that had no control runs.
-        """
+        """Whether an object that was first used at `born_ns` may have expired by `time_ns`."""
         if self._stated_s is not None:
             return self.between_ns(born_ns, time_ns) >= self._stated_s * SECOND_NS
-        # The wait of the final phase is the same as in a run without an outage.
+        # Even a young object: the calendar may reset it, as it does a quota.
+        if self._aged_ns and born_ns <= self._aged_ns[-1] and time_ns > self._aged_ns[0]:
+            return True
+        # Final reads that take a few seconds make no object old.
         is_old = min(time_ns, self._final_ns) - born_ns > MINUTE_NS
-        return (self._has_long_outage and is_old) or self.overlaps_age(born_ns, time_ns)
-
-    def overlaps_age(self, born_ns: int, time_ns: int) -> bool:
-        """Whether the fault `age` let time pass in this period."""
-        return bool(self._aged_ns) and born_ns <= self._aged_ns[-1] and time_ns > self._aged_ns[0]
-
-
-def late_calls(history: History, is_late: Callable[[int, Operation], bool]) -> set[int]:
-    """Return the operations that may have met an expired object, and later ones on it."""
-    cuts = first_late_calls(history, is_late)
-    return {one.call for one in history.operations if one.call >= cuts.get(one.key, FOREVER)}
+        if self._has_long_waits:
+            return is_old or self.between_ns(max(born_ns, self._final_ns), time_ns) > MINUTE_NS
+        return is_old and self._has_long_outage
 
 
 def first_late_calls(
     history: History, is_late: Callable[[int, Operation], bool]
 ) -> dict[str | None, int]:
-    """Return the first of those for each object that has any.
+    """Return, by object, the first call that may have met it after it had expired.
 
     `is_late` gets the time at which the object was first used. What is left of each object's
     history ends at a moment when none of its operations runs.

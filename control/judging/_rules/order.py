@@ -52,7 +52,7 @@ VERDICT_RULES: Final[tuple[Rule, ...]] = (
     simulation.excuse_unknown_calls,  # liveness: invalid to unknown
     outage.excuse_loss_after_test,  # the model's checker: invalid to valid or unknown
     preload.excuse_expiry,  # preload: invalid to valid or unknown
-    expiry.excuse_expiry,  # checkers of the history: invalid or unknown to valid; may ask
+    expiry.excuse_expiry,  # checkers of the history: to valid; may add an unknown result
     waits.accept_slow_recovery,  # evidence and stats: unknown to valid
     waits.doubt_interrupted_wait,  # promises: invalid to unknown
     coverage.excuse_silent_nodes,  # coverage: unknown to valid
@@ -76,7 +76,6 @@ EXPLANATIONS: Final[tuple[Rule, ...]] = (
     causes.hint_at_storage_faults,
     unusual.hint_at_unusual_operations,
     waits.add_notes,
-    expiry.add_ages,
     causes.lead_with_assertions,
     _rank_findings,  # only the first findings get evidence
     _add_evidence,

@@ -23,6 +23,6 @@ def excuse_expiry(results: Results, facts: Facts) -> Results:
     elif result.verdict is Verdict.VALID:
         summary = "preloaded keys are gone, but they may have expired"
         result = replace(
-            result, verdict=Verdict.UNKNOWN, summary=summary, hint=_HINT, cause=Cause.AMBIGUOUS
+            result, verdict=Verdict.UNKNOWN, summary=summary, hint=_HINT, cause=Cause.UNSTATED
         )
     return results | {NAME: replace(result, data=results[NAME].data)}

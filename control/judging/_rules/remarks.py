@@ -54,13 +54,6 @@ class Creations(msgspec.Struct, frozen=True):
     """By reason."""
 
 
-class Aging(msgspec.Struct, frozen=True):
-    """What became of new objects on real nodes that were left alone after the recovery."""
-
-    waited_s: float
-    has_expired: bool
-
-
 class Remark(msgspec.Struct, frozen=True, omit_defaults=True):
     """One remark."""
 
@@ -68,7 +61,6 @@ class Remark(msgspec.Struct, frozen=True, omit_defaults=True):
     """The clocks of all machines were just put ahead by this much."""
     wait: Wait | None = None
     creations: Creations | None = None
-    aging: Aging | None = None
 
     def as_value(self) -> Any:
         """Return the value of its mark."""

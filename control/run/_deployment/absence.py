@@ -6,22 +6,17 @@ timestamp or a replica's name, can be ignored.
 """
 
 import re
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from enum import Enum, auto
 from typing import Any, Final
 
-from labrys.checkers._promises.promise import KEY, Kind, Promise, means_absent
-from labrys.checkers.history import RETURNED, Operation
+from labrys.checkers._promises.promise import KEY, Promise, means_absent
+from labrys.checkers.history import RETURNED
 from labrys.checkers.op import Op
-from labrys.checkers.run.assertions import is_failed_assert
-from labrys.checkers.run.errors import error_code
-from labrys.checkers.wording import ended
 from labrys.control.run._deployment.unrecorded import (
     Call,
     Perform,
-    again,
     ask,
-    outcomes,
     without_key,
 )
 from labrys.workloads import generator
@@ -76,40 +71,6 @@ def presence_of(
             usual += observe(of_unused(unused[1::2]))
             found |= {key: _presence(its, usual) for key, its in zip(keys, own, strict=True)}
     return found
-
-
-def still_existing(
-    failures: Collection[Operation], promise: Promise | None, perform: Perform
-) -> list[Operation]:
-    """Return the broken invariants among these failures whose objects are not seen to be gone."""
-    if promise is None:
-        return []
-    found = []
-    for name in (method.name for method in promise.of_kind(Kind.INVARIANT) if method.has_key):
-        broken = {
-            str(one.key): one for one in failures if one.f == name and is_failed_assert(ended(one))
-        }
-        reads = {key: [again(one.invoke)] for key, one in broken.items()}
-        for key, presence in presence_of(reads, promise, perform, ()).items():
-            is_unknown = presence is Presence.UNKNOWN
-            if presence is Presence.EXISTS or (
-                is_unknown and not like_unused([broken[key]], perform)
-            ):
-                found.append(broken[key])
-    return found
-
-
-def like_unused(operations: Sequence[Operation], perform: Perform) -> list[Operation]:
-    """Return the operations that ended as the same call does for a key that was never used."""
-    keyed = [one for one in operations if one.key is not None]
-    twins = {f"{_UNUSED_KEYS[0]}x{one.call}": one for one in keyed}
-    calls = [_for_key(one.invoke, key) for key, one in twins.items()]
-    ends = {one.key: outcomes(one) for one in perform(calls)} if calls else {}
-    return [
-        one
-        for key, one in twins.items()
-        if ends.get(key) == outcomes(one) or (one.is_fail and means_absent(error_code(ended(one))))
-    ]
 
 
 def _observing(read: Op) -> Op:

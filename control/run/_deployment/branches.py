@@ -15,7 +15,6 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from hashlib import sha256
-from multiprocessing.connection import Pipe, wait
 from typing import TYPE_CHECKING, Final, Generic, NamedTuple, TypeVar
 
 import msgspec
@@ -26,7 +25,6 @@ from labrys.control.forking import Died, _Child, _Pipe, _ready
 from labrys.control.interruption import Interruption
 from labrys.control.run._deployment.deployment import Deployment
 from labrys.control.run._deployment.shared_stop import SharedStop
-from labrys.control.run._deployment.siblings import Serve, Sibling, serve
 from labrys.control.spec._scenario import lead_in, set_up
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
@@ -50,9 +48,7 @@ class Parts(NamedTuple, Generic[_Result]):
 
     lead_in: Callable[[Deployment, RunDirectory, float, Callable[[], bool]], None]
     """Plays the test up to a time, unless it is told to stop, and pauses the deployment."""
-    rest: Callable[[Deployment, Sibling], _Result]
-    of_sibling: Callable[[Deployment, Serve], None]
-    """Is called for each sibling that the rest asks for."""
+    rest: Callable[[Deployment], _Result]
 
 
 class Branches:
@@ -84,10 +80,9 @@ class Branches:
         make = partial(_SetUp, scenario, parts, interruption, timeout_s)
         if (held := self._set_up_for(spec, make, interruption)) is None:
             return None
-        booted = next((s for s in (held, *self._held) if not s.until_s and s.fits(spec)), None)
         result = None
         try:
-            result = held.branch(parts, booted, interruption)
+            result = held.branch(parts, interruption)
         finally:
             if result is None:
                 held.close()
@@ -186,37 +181,19 @@ class _SetUp:
         """Whether a test would have come to the same state."""
         return self.key == _key_of(spec, self.until_s) and self.stage._has_guests_of(spec)
 
-    def branch(
-        self, parts: Parts[_Result], booted: "_SetUp | None", interruption: Interruption
-    ) -> _Result | None:
-        """Return the result of a branch, or None if it has died or was interrupted.
-
-        Its siblings continue from `booted`, which has played no operation.
-        """
-        of_branch, of_siblings = Pipe()
+    def branch(self, parts: Parts[_Result], interruption: Interruption) -> _Result | None:
+        """Return the result of a branch, or None if it has died or was interrupted."""
 
         def play() -> tuple[_Result, list[str]]:
             known = {*sys.modules}
-            result = parts.rest(self._deployment, Sibling(of_branch))
+            result = parts.rest(self._deployment)
             return result, [name for name in sys.modules if name not in known]
 
-        with of_branch, of_siblings, self._forked(play) as child:
-
-            def is_abandoned() -> bool:  # A branch sees a shared stop, and then ends in order.
-                return interruption.asked.is_set() and not isinstance(interruption, SharedStop)
-
-            def is_over() -> bool:
-                return is_abandoned() or child.has_ended()
-
-            while not _ready([child], 0):
-                if is_abandoned():
+        with self._forked(play) as child:
+            while not _ready([child], _POLL_S):
+                # A branch sees a shared stop, and then ends in order.
+                if interruption.asked.is_set() and not isinstance(interruption, SharedStop):
                     return None
-                if of_siblings in wait([child.pipe, of_siblings], _POLL_S):
-                    of_siblings.recv()
-                    if booted is None:
-                        of_siblings.send(False)
-                    elif not booted._play_sibling(parts.of_sibling, of_siblings, is_over):
-                        return None
             answer = child.answer(None)
         if isinstance(answer, Died):
             return None
@@ -226,22 +203,6 @@ class _SetUp:
             if name.startswith("labrys."):
                 importlib.import_module(name)
         return result
-
-    def _play_sibling(
-        self, work: Callable[[Deployment, Serve], None], pipe: _Pipe, is_over: Callable[[], bool]
-    ) -> bool:
-        """Play another branch while the first one waits. Return False if it has not ended well."""
-        if not self.restore():
-            pipe.send(False)
-            return True
-        with self._forked(lambda: work(self._deployment, partial(serve, pipe))) as child:
-            while not _ready([child], _POLL_S):
-                if is_over():
-                    return False
-            if isinstance(child.answer(None), Died):
-                return False
-        pipe.send(None)
-        return True
 
     @contextmanager
     def _forked(self, work: Callable[[], object]) -> Iterator[_Child]:

@@ -2,8 +2,7 @@
 
 1. If calls get no answer, or conditions do not hold, they get more time; see `patience`.
 2. In the simulator, minutes pass and the final reads are repeated, because a queue may deliver a
-   job again long after its worker has died. Only changed answers are added to the history. Whether
-   time alone explains a change is decided afterwards, by a control run.
+   job again long after its worker has died. Only changed answers are added to the history.
 3. The objects whose creation was interrupted are checked; see `interrupted_creations`.
 """
 
@@ -99,9 +98,16 @@ class MarkedChecks:
                 return
             if one.is_info or self._promise.methods[one.f].kind is Kind.CREATES:
                 operations.append(one)
-        patience = self._aside.patience
+        # An interrupted creation may take effect late, but it has to be seen before it can expire.
+        is_kept, patience = self._scenario.system.keeps_data_s == math.inf, self._aside.patience
+        if not is_kept:
+            self._check_creations(operations)
         if patience is not None and self._may_change_late(patience, has_faults=has_faults):
             self._record_late_changes(patience, {one.key for one in operations if one.is_info})
+        if is_kept:
+            self._check_creations(operations)
+
+    def _check_creations(self, operations: Sequence[Operation]) -> None:
         options, perform = self._scenario.options, self._calls.play_unrecorded
         found, account = existing(self._workload, options, operations, perform)
         if account is not None:

@@ -5,11 +5,11 @@ Commands and the pytest fixture both end in this way.
 
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
-from typing import Any, Final, NamedTuple
+from typing import Any, NamedTuple
 
 import msgspec
 
-from labrys.checkers.history import FINAL, PHASE, History
+from labrys.checkers.history import FINAL, PHASE
 from labrys.checkers.live.long_history import LongHistory
 from labrys.checkers.op import Op
 from labrys.checkers.run._facts.after_heal import AfterHeal
@@ -17,15 +17,11 @@ from labrys.checkers.run._preload import Preloaded
 from labrys.checkers.run.liveness import NotRecovered
 from labrys.control.clients.interpreter import Interpreter
 from labrys.control.clients.router import Router
-from labrys.control.judging._rules.lifetimes import needs_aging
-from labrys.control.judging._rules.remarks import LOG, Remark
-from labrys.control.nemesis.ledger import read_ledger
+from labrys.control.judging._rules.remarks import LOG
 from labrys.control.run._deployment.deadlock import Observed, find_deadlock
-from labrys.control.run._deployment.final_calls import FinalCalls
 from labrys.control.run._deployment.final_reads import FinalReads
 from labrys.control.run._deployment.recap import Recap
 from labrys.control.run._deployment.unrecorded import Aside
-from labrys.control.run._lifecycle.aging import watch_aging
 from labrys.control.run._lifecycle.healed_nodes import EndStates, HealedNodes
 from labrys.control.run._lifecycle.journal import Journal
 from labrys.control.run._lifecycle.preload import Preload
@@ -33,8 +29,6 @@ from labrys.control.run._lifecycle.stop import Reason, Stop
 from labrys.control.run._lifecycle.timeouts import Timeouts
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.store.run_directory import RunDirectory
-
-_POLL_S: Final = 0.2
 
 
 class FinalClients(NamedTuple):
@@ -107,8 +101,6 @@ def final_phase(
                 if after is not None and nodes.failure() is None:  # No finding will say this.
                     for line in nodes.waits_in_words([*after.silent()]):
                         journal.say(line)
-            if clients and not stop.is_set():
-                _watch_aging(nodes, clients, timeouts, stop, journal)
     failure = None
     with journal.step("recovery"):  # The process that has the nodes may have died.
         if (failure := nodes.failure()) is not None:
@@ -157,34 +149,6 @@ def _look_for_deadlock(nodes: HealedNodes, clients: FinalClients, stop: Stop) ->
         deadlocked = find_deadlock(clients.scenario, clients.recorded(), cluster)
     if deadlocked:
         nodes.has_failed(deadlocked, is_deadlock=True)
-
-
-def _watch_aging(
-    nodes: HealedNodes, clients: FinalClients, timeouts: Timeouts, stop: Stop, journal: Journal
-) -> None:
-    faults = read_ledger(clients.directory.ledger)
-    if not needs_aging(clients.scenario, faults):
-        return
-    lost = nodes.lost()
-    calls = FinalCalls(
-        clients.scenario,
-        clients.interpreter,
-        _aside(nodes, clients, journal),
-        clients.clock_ns,
-        timeouts.final_s,
-        lost,
-        clients.router(lost),
-    )
-
-    def wait(seconds: float) -> bool:
-        until_ns = clients.clock_ns() + seconds * 1e9
-        while clients.clock_ns() < until_ns and not stop.is_set():
-            clients.sleep(_POLL_S)
-        return not stop.is_set()
-
-    history, perform = History(clients.recorded().ops), calls.play_unrecorded
-    if aging := watch_aging(clients.scenario, history, faults, perform, wait, journal.say):
-        clients.mark(Remark(aging=aging).as_value(), LOG)
 
 
 def _aside(nodes: HealedNodes, clients: FinalClients, journal: Journal) -> Aside:

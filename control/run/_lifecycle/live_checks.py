@@ -99,7 +99,7 @@ class LiveChecks:
     def excuse(self, checkers: Mapping[str, CheckResult]) -> str | None:
         """If the run was stopped at a violation, return what that has turned out to be instead."""
         if self.violation is not None and expiry.NAME in checkers:
-            return "an expiry"
+            return "a possible expiry"
         logs = checkers.get(LogPatterns.name)
         is_excused = self._has_seen_crash and logs and logs.verdict is not Verdict.INVALID
         return "a harmless exit" if is_excused else None

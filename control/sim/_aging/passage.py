@@ -9,7 +9,7 @@ that have a watchdog, need many more steps, and skipping then ends early.
 
 No operation is in flight during a step, so that no timeout of a request expires. A series of steps
 is a hop. Between hops, at the `stops`, the clients write fresh objects, a timer fires, and they
-read those objects again. No expiry explains the loss of such an object.
+read those objects again. No stated lifetime explains the loss of such an object.
 """
 
 import math
@@ -25,7 +25,6 @@ from labrys.control.sim._aging.pace import STEP_SHARE, Pace
 from labrys.control.sim._aging.stops import LEAD_NS, Stop, Stops
 from labrys.control.sim._aging.traffic import Traffic
 from labrys.control.sim.base_environment import BaseEnvironment
-from labrys.control.sim.clock import EPOCH_MS
 from labrys.control.sim.simulator import MS_NS, SECOND_NS
 
 _STEP_MIN_NS: Final = 50 * MS_NS
@@ -140,7 +139,6 @@ class Passage:
             "steps": self._steps,
             "stops": self._visits,
             "was_cut_short": was_cut_short,
-            "wall_ns": (self._world._date_ms or EPOCH_MS) * MS_NS,
             "hops": self._hops,
         }
 

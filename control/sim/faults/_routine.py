@@ -58,7 +58,6 @@ class SimAge(Age):
             facts = passage.run_to_timer(round(planned.plan[UNTIL_TIMER] * SECOND_NS), length_ns)
         else:
             facts = passage.run(length_ns)
-        facts["is_volatile"] = not Restart._is_survived_by(type(self.system))
         words = f"{facts['skipped_s'] / 3600:.3g} hours passed"
         if facts["was_cut_short"]:
             words += "; more would have cost too much, because the program's timers need many steps"

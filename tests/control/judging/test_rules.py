@@ -4,7 +4,6 @@ import importlib
 import inspect
 import pkgutil
 from itertools import product
-from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace
@@ -73,9 +72,8 @@ def test_an_explanation_never_changes_a_verdict(explain):
     run.ops.append(Op(OpType.INFO, NEMESIS, LOG, value=remark, time=run.ops[-1].time))
     logs = {"n1": ["labrys: unknown system call 425", f"{TOO_EARLY} answers first"]}
     losses = [PowerLoss(1, "n1", 1, (FileLoss("data/log", "gone"),))]
-    aged = Mock(is_stated=False, overlaps_age=lambda *_: True, between_ns=lambda *_: 3600e9)
     evidence = Evidence(run.faults, logs=logs)
-    facts = facts_of(SPEC, history_of(run), evidence, main="main", losses=losses, lifetimes=aged)
+    facts = facts_of(SPEC, history_of(run), evidence, main="main", losses=losses)
 
     def not_valid(results):
         return {name: its.verdict for name, its in results.items() if its.verdict != "valid"}

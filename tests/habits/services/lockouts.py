@@ -8,6 +8,7 @@ from labrys.system import Access, DefiniteError, JsonClient, Workload, creates, 
 class Lockouts(DurableService):
     program = "lockouts_service.py"
     only_nodes = 1
+    keeps_data_s = 300
 
     def client(self, node: str, access: Access) -> JsonClient:
         return Client(self.url(node), access.timeout_s)

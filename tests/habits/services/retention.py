@@ -8,6 +8,7 @@ from labrys.system import Access, JsonClient
 class Retention(DurableService):
     program = "retention_service.py"
     only_nodes = 1
+    keeps_data_s = 6 * 3600
     offers = frozenset({"get", "append"})
 
     def client(self, node: str, access: Access) -> JsonClient:

@@ -8,6 +8,7 @@ from labrys.system import Access, JsonClient, Workload, creates, operation, quer
 class Tokens(DurableService):
     program = "tokens_service.py"
     only_nodes = 1
+    keeps_data_s = 600
 
     def client(self, node: str, access: Access) -> JsonClient:
         return Client(self.url(node), access.timeout_s)

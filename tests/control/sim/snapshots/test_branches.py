@@ -4,7 +4,6 @@ import json
 import os
 import shutil
 import signal
-import time
 from contextlib import closing
 from pathlib import Path
 
@@ -22,7 +21,6 @@ from tests.whole_runs import eventually, labrys
 
 from labrys.control.interruption import Interruption
 from labrys.control.run._deployment.branches import Branches
-from labrys.control.run._deployment.siblings import serve
 from labrys.control.run.replay import compared
 from labrys.control.temporary import _COMMAND, _folders
 
@@ -116,27 +114,6 @@ def test_a_snapshot_has_processes_until_it_is_closed(tmp_path):
         played(spec_of(KEEPER, 2, None), tmp_path, branches)
         assert len(kernels()) == 2
     eventually(lambda: not kernels(), "the end of the saved processes")
-
-
-def test_the_control_runs_of_a_branch_continue_from_its_snapshot(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    for name in ("notes.py", "notes_service.py"):
-        shutil.copy(HERE.parents[1] / "run" / "causes" / name, name)
-    counted = "    def install(self, node):\n        Path('installed').touch(exist_ok=False)\n\n"
-    system = Path("notes.py").read_text().replace("    def command", f"{counted}    def command")
-    Path("notes.py").write_text(system)
-    calls = [
-        {"at_s": at_s, "worker": 0, "f": f, "key": "k0"} for at_s, f in ((0, "add"), (9, "count"))
-    ]
-    fields = {"system": "./notes.py", "system_options": {"mode": "expires"}, "cores": 1}
-    spec = spec_of(fields | {"operations": calls, "time_limit": 10, "regression": True}, 2, None)
-    # A control run may take longer to end than the rest of its branch.
-    slowly = "labrys.control.run._deployment.branches.serve"
-    monkeypatch.setattr(slowly, lambda *both: (serve(*both), time.sleep(1)))
-    with closing(Branches()) as branches:
-        outcome = played(spec, tmp_path, branches)  # A second installation would fail.
-    assert (outcome.results["verdict"], branches.count) == ("valid", 1)
-    assert outcome.run.log.read_text().count("control run") == 2
 
 
 MIGRATED = """

@@ -1,12 +1,10 @@
 """Runs that differ only from their first fault on continue from a snapshot before that fault."""
 
-import shutil
 from contextlib import closing
-from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
-from tests.control.sim.snapshots.branching import KEEPER, SHORT, assert_equal_runs, played
+from tests.control.sim.snapshots.branching import KEEPER, SHORT, assert_equal_runs
 from tests.control.systems.needs import needs_package_of
 
 from labrys.control.run._deployment.branches import Branches
@@ -57,20 +55,6 @@ def test_each_kind_continues_exactly(tmp_path, system):
     of_peers = set() if system == "etcd" else {"partition", "delay", "loss", "reset"}
     kinds = [*sorted(lead_in.PASSIVE_KINDS - of_peers), "power", "power", "power"]
     assert count_resumed([listed(fields, kind) for kind in kinds], tmp_path) == len(kinds) - 2
-
-
-@native
-def test_a_control_run_does_not_begin_after_the_lead_in(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    for name in ("notes.py", "notes_service.py"):
-        shutil.copy(Path(__file__).parents[2] / "run" / "causes" / name, name)
-    calls = [{"at_s": s, "worker": 0, "f": f, "key": "k0"} for s, f in ((0, "add"), (9, "count"))]
-    fields = {"system": "./notes.py", "system_options": {"mode": "expires"}, "cores": 1}
-    pause = {"at_s": 0.5, "hold_s": 0.1, "kind": "pause"}
-    spec = listed(fields, "pause", operations=calls, time_limit=10, fault_plan=[pause])
-    with closing(Branches()) as branches:
-        verdicts = [played(spec, tmp_path, branches).results["verdict"] for _ in range(2)]
-    assert (verdicts, branches.skipped_s) == (["valid", "valid"], 0.5)
 
 
 def test_whatever_changes_the_start_of_a_run_gives_another_lead_in():
