@@ -55,7 +55,8 @@ class TransactionOptions(msgspec.Struct, frozen=True, forbid_unknown_fields=True
     updates_per_key: int = 100
     """A key is replaced by a new one after this number of updates."""
     level: str = STRONGEST
-    """The consistency level to check, as `labrys check --level`."""
+    """The consistency level to check, as `labrys check --level`. If the system declares a
+    `transaction_level`, that is the default."""
     sessions: bool = False
     """Whether each client has a session, and repeats a transaction until it knows the outcome."""
     key_distribution: Literal["exponential", "zipf", "uniform"] = "exponential"

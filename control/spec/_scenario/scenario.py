@@ -32,6 +32,7 @@ from labrys.workloads.read_write import READ_WRITE
 from labrys.workloads.register import REGISTER, Values
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.set import Level
+from labrys.workloads.transactions import TransactionOptions
 from labrys.workloads.workload import Workload, parse_options
 
 if TYPE_CHECKING:
@@ -72,9 +73,10 @@ class Scenario:
     def options(self) -> Any:
         """The parsed options of the workload. Raises ValueError for invalid ones."""
         spec, given = self.spec, self.spec.workload_options
-        if self.workload.options is BankOptions:
+        if self.workload.options in (BankOptions, TransactionOptions):
             of_system = {**self.system.option_defaults, **spec.system_options}
-            given = {"level": self.system.transaction_level(of_system), **given}
+            if level := self.system.transaction_level(of_system):
+                given = {"level": level, **given}
         if isinstance(self.workload, PromiseWorkload) and self._finds_old_data:
             if self.workload.has_one_object:
                 raise UsageError(

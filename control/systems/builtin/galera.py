@@ -68,8 +68,9 @@ class Galera(AsInstalled, HasLimits):
 
     @classmethod
     def transaction_level(cls, options: Mapping[str, Option]) -> str | None:
-        """Return read committed: repeatable read loses updates, and locks are local."""
-        return "read-committed"
+        """Return what Galera's manual promises: at most snapshot isolation between servers."""
+        is_weak = options["isolation"] == "read-committed"
+        return "read-committed" if is_weak else "snapshot-isolation"
 
     @classmethod
     def check_options(cls, options: Mapping[str, Option]) -> None:

@@ -9,6 +9,7 @@ from labrys.control.hunt._strategies.subject import ROUTINE
 from labrys.control.hunt.swarm import vary
 from labrys.control.nemesis.schedule import Rounds, Timetable
 from labrys.control.sim.raftkv.stage import SIM_PACKAGES
+from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.spec.spec import resolve
 from labrys.control.systems.builtin.raftkv_swarm import LIMITS, SYSTEM_OPTIONS
 from labrys.control.systems.example import mydb
@@ -30,7 +31,7 @@ def test_a_seed_draws_the_same_test_again() -> None:
         ({"system": "mongodb"}, "strong-snapshot-isolation"),
         ({"system": "mongodb", "workload_options": {"level": "serializable"}}, "serializable"),
         ({"system": "mongodb", "workload": "set"}, None),
-        ({"system": "postgres"}, None),
+        ({"system": "postgres"}, "serializable"),
         (
             {"system": "postgres", "system_options": {"isolation": "repeatable-read"}},
             "snapshot-isolation",
@@ -40,6 +41,22 @@ def test_a_seed_draws_the_same_test_again() -> None:
 def test_transactions_are_checked_at_the_level_that_the_system_promises(given, level) -> None:
     spec = resolve({"env": "sim", "seed": 1, "workload": "list-append", **given})
     assert {vary(spec, seed, ()).workload_options.get("level") for seed in (1, 2, 3)} == {level}
+
+
+@pytest.mark.parametrize(
+    ("given", "level"),
+    [
+        ({"system": "raftkv"}, "strict-serializable"),
+        ({"system": "dqlite"}, "serializable"),
+        ({"system": "dqlite", "workload_options": {"level": "causal"}}, "causal"),
+        ({"system": "galera"}, "snapshot-isolation"),
+        ({"system": "galera", "system_options": {"isolation": "read-committed"}}, "read-committed"),
+    ],
+)
+@pytest.mark.parametrize("workload", ["list-append", "rw-register"])
+def test_a_single_test_has_the_declared_level_too(given, level, workload) -> None:
+    spec = resolve({"env": "sim", "workload": workload, **given})
+    assert Scenario(spec).options.level == level
 
 
 def disks_of(system: str, **given: object) -> list[tuple[bool | None, float | None]]:

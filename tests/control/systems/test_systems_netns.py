@@ -102,7 +102,7 @@ def test_postgres_shows_what_read_committed_allows_and_nothing_above_it(tmp_path
     plan = "[{at_s: 1.5, hold_s: 0.3, kind: kill, options: {targets: [all]}}]"
     words = ("--system", "postgres", "--option", "isolation=read-committed", "--fault-plan", plan)
     usual = ("--workload", "list-append", "--env", "netns", "--time-limit", "3", "--to-the-end")
-    run = find_flaw(tmp_path, "transactions", *words, *usual)
+    run = find_flaw(tmp_path, "transactions", *words, *usual, "--option", "level=serializable")
     judged = labrys("check", str(run.directory), "--level", "strong-read-committed")
     assert judged.returncode == 0, judged.stdout + judged.stderr
 

@@ -12,7 +12,6 @@ from pathlib import Path
 MODE, FILE = sys.argv[1], Path("counts.json")
 SLEEPS_S = {"races": 0.01, "slowly-races": 0.7, "slowly-stops-at-two": 0.7}
 counts = json.loads(FILE.read_text()) if FILE.exists() else {}
-written = {}
 lock = threading.Lock()
 
 
@@ -22,7 +21,6 @@ def save():
 
 
 def add(key):
-    written[key] = time.monotonic()
     before = counts.get(key, 0)
     if MODE in SLEEPS_S:
         time.sleep(SLEEPS_S[MODE])
@@ -37,8 +35,6 @@ def add(key):
 
 
 def count(key):
-    if MODE == "expires" and time.monotonic() > written.get(key, 0) + 7:
-        return 0
     return max(counts.values(), default=0) if MODE == "leaks" else counts.get(key, 0)
 
 
