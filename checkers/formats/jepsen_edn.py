@@ -3,6 +3,8 @@
 What Jepsen has keywords for is one: types, functions, the nemesis, codes of errors and the
 functions of a transaction's operations. Keys and values stay what they are. An operation on one of
 many keys carries `[key value]`, as Jepsen's independent histories do.
+
+The first line of an exported run ends with a comment that says how the run was checked.
 """
 
 import re
@@ -16,6 +18,19 @@ from labrys.checkers.op import Op, OpType
 
 _SYMBOL: Final = re.compile(r"[A-Za-z*!_?<>=$%&+-][\w*!?<>=$%&+.'-]*", re.ASCII)
 """What can be a keyword."""
+_COMMENT: Final = " ; a run of labrys, with --nil-read absent"
+_COMMENT_AT_END: Final = re.compile(rf"}}{_COMMENT}(?: --level ([\w-]+))?\s*$".encode())
+
+
+def run_comment(level: str | None) -> str:
+    """Return the comment for a run that was checked at this level."""
+    return f"{_COMMENT} --level {level}" if level else _COMMENT
+
+
+def level_of_run(first_line: bytes) -> str | None:
+    """Return the level in the comment of an exported run, which may be empty; None without one."""
+    found = _COMMENT_AT_END.search(first_line)
+    return None if found is None else (found[1] or b"").decode()
 
 
 class Keyword(str):

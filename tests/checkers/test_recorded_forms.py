@@ -135,7 +135,9 @@ def test_reads_of_null_are_one_thing_in_all_files_of_jepsen() -> None:
         f"{event.replace(' ', chr(9) + ':', 2).replace(' ', chr(9))}\n" for event in events
     )
     for saved in (edn(*events), text):
-        found = judge_text(saved, "register")
+        assert judge_text(saved, "register").cause == "unstated"
+        assert judge_text(saved, "register", nil_read="any").verdict is VALID
+        found = judge_text(saved, "register", initial=0)
         assert found.verdict is VALID
         assert "--nil-read absent to treat them as lost values" in found.summary
         assert judge_text(saved, "register", nil_read="absent").verdict is INVALID

@@ -6,8 +6,8 @@ import os
 import re
 import shutil
 from collections.abc import Callable, Iterator
-from contextlib import suppress
-from functools import partial
+from contextlib import contextmanager, suppress
+from functools import cache, partial
 from pathlib import Path
 from typing import Final
 
@@ -23,6 +23,7 @@ from labrys.control._secrets.found import Found
 from labrys.control.store._files import originals
 from labrys.control.store._files.packing_file import packed
 from labrys.control.store.run_state import HISTORY
+from labrys.control.temporary import temporary_folder
 
 _LOG_FOLDERS: Final = ("nodes", "services")
 RECORDS: Final = ("clients.log", "messages.jsonl")
@@ -69,10 +70,34 @@ def restored(history: History, masker: masking.Masker) -> History:
         text = msgspec.json.encode(history.ops).decode()
     except (TypeError, ValueError):  # it was not read from a file, so nothing in it is masked
         return history
-    again = masking.LABEL.sub(lambda label: json.dumps(masker.restored(label[0]))[1:-1], text)
+    again = _restored_json(masker, text)
     if again == text:
         return history
     return History(msgspec.json.decode(again, type=list[Op]), torn=history.torn)
+
+
+@contextmanager
+def restored_file(history: Path, masker: masking.Masker) -> Iterator[Path]:
+    """Yield a private copy of a history file with those credentials, or else the very same file.
+
+    Raises OSError.
+    """
+    restore = partial(_restored_json, masker)
+    if all(restore(piece) == piece for piece in pieces(history)):
+        yield history
+        return
+    with temporary_folder("restored") as folder:
+        for file in (history, history.with_name(CALLS)):
+            if stored_path(file).exists():
+                name = HISTORY if file == history else CALLS
+                with (folder / name).open("w", encoding="utf-8", errors="surrogateescape") as copy:
+                    copy.writelines(map(restore, pieces(file)))
+        yield folder / HISTORY
+
+
+def _restored_json(masker: masking.Masker, text: str) -> str:
+    value_of = cache(lambda label: json.dumps(masker.restored(label))[1:-1])
+    return masking.LABEL.sub(lambda label: value_of(label[0]), text)
 
 
 def mask_also(run_dir: Path) -> bool:

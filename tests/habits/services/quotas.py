@@ -8,7 +8,7 @@ from labrys.system import Access, JsonClient, Workload, creates, invariant, oper
 class Quotas(DurableService):
     program = "quotas_service.py"
     only_nodes = 1
-    survives_faults = ("kill", "restart", "power", "disk", "connection")  # not the next hour
+    survives_faults = ("kill", "restart", "power", "disk", "reset")  # not the next hour
 
     def client(self, node: str, access: Access) -> JsonClient:
         return Client(self.url(node), access.timeout_s)
