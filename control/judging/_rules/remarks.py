@@ -26,6 +26,13 @@ class Awaited(StrEnum):
     WORK = "background work"
 
 
+LIMIT_NAMES: Final = {
+    Awaited.START_UP: "healthy_within_s",
+    Awaited.RECOVERY: "healthy_within_s",
+    Awaited.WORK: "eventually_within_s",
+}
+
+
 class Ending(StrEnum):
     """How a wait ended."""
 

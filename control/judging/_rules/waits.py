@@ -17,6 +17,7 @@ from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 from labrys.control.environments._backends.table import backend_of
 from labrys.control.judging._rules.facts import Facts, Results
 from labrys.control.judging._rules.remarks import (
+    LIMIT_NAMES,
     Awaited,
     Creations,
     Ending,
@@ -33,11 +34,6 @@ _FINDINGS: Final = {
     Awaited.WORK: (Promises.name, NEVER_HELD),
 }
 """The checker and the kind of finding that report a wait that was in vain."""
-_LIMIT_NAMES: Final = {
-    Awaited.START_UP: "healthy_within_s",
-    Awaited.RECOVERY: "healthy_within_s",
-    Awaited.WORK: "eventually_within_s",
-}
 
 
 def accept_slow_recovery(results: Results, facts: Facts) -> Results:
@@ -79,12 +75,17 @@ def add_notes(results: Results, facts: Facts) -> Results:
     waits, amended = _waits(facts), dict(results)
     for awaited, (name, kind) in _FINDINGS.items():
         wait, found = waits.get(awaited), results.get(name)
-        if wait and found and wait.ending in (Ending.TOO_LATE, Ending.NEVER):
+        if (
+            wait
+            and found
+            and _is_simulated(facts)
+            and wait.ending in (Ending.TOO_LATE, Ending.NEVER)
+        ):
             findings = (_with_end(one, wait) if one.kind == kind else one for one in found.findings)
             amended[name] = msgspec.structs.replace(found, findings=tuple(findings))
     if slow := dict(_slow(waits, results, facts)):
         says = "; ".join(f"the {what} took up to {duration_text(s)}" for what, s in slow.items())
-        names = " and ".join(dict.fromkeys(_LIMIT_NAMES[what] for what in slow))
+        names = " and ".join(dict.fromkeys(LIMIT_NAMES[what] for what in slow))
         data = {str(what): round(seconds) for what, seconds in slow.items()}
         hint = f"if that is too slow, state the limit with {names}"
         amended[WAITS] = CheckResult(Verdict.VALID, says, hint, data={"took_s": data})
@@ -102,13 +103,9 @@ def _waits(facts: Facts) -> dict[Awaited, Wait]:
 
 
 def _recovery_s(results: Results, facts: Facts) -> float | None:
-    """Return how long the simulated system took to recover, if it needed time after the heal."""
+    """Return how long the system took to recover, if it needed time after the heal."""
     healed_ns = facts.overview.phases.began_ns.get(HEAL)
-    if (
-        healed_ns is None
-        or not _is_simulated(facts)
-        or "not_recovered" in _data(results, _liveness.NAME)
-    ):
+    if healed_ns is None or "not_recovered" in _data(results, _liveness.NAME):
         return None
     undone_ns = max((event.time for event in facts.evidence.faults), default=healed_ns)
     if DEAD not in facts.overview.phases.began_ns:  # otherwise only the writes may have failed
@@ -116,6 +113,8 @@ def _recovery_s(results: Results, facts: Facts) -> float | None:
     before_s = max(0, healed_ns - undone_ns) / 1e9
     if wait := _waits(facts).get(Awaited.RECOVERY):
         return before_s + wait.waited_s if wait.ending is Ending.IN_TIME else None
+    if not _is_simulated(facts):  # A busy machine may explain a short delay.
+        return None
     after_s = (facts.overview.served_after_heal_ns - healed_ns) / 1e9
     return before_s + after_s if after_s >= _AT_ONCE_S else None
 
@@ -128,8 +127,9 @@ def _slow(
             yield awaited, wait.waited_s
     stall = _data(results, _liveness.NAME).get("stall", {})
     has_ended = "not_recovered" not in _data(results, _liveness.NAME)
-    longest_s = max(_recovery_s(results, facts) or 0, stall.get("seconds", 0))
-    if has_ended and _is_simulated(facts) and longest_s >= _SLOW_S:
+    stall_s = stall.get("seconds", 0) if _is_simulated(facts) else 0
+    longest_s = max(_recovery_s(results, facts) or 0, stall_s)
+    if has_ended and longest_s >= _SLOW_S:
         yield Awaited.RECOVERY, longest_s
 
 

@@ -145,7 +145,9 @@ class Deployment:
         """Let the nemesis and the system use the supervisor and the waits of this run."""
         self._give_up = give_up
         self.nemesis._down.supervisor = self.supervisor
-        self.patience = Patience(self.scenario, self.stage, self.supervisor, remark, give_up)
+        self.patience = Patience(
+            self.scenario, self.stage, self.supervisor, remark, give_up, self._say
+        )
         if isinstance(self.system, Stack):
             self.system.give_up = give_up
             self.system.await_start = self.patience.await_start

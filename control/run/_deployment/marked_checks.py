@@ -62,7 +62,7 @@ class MarkedChecks:
         self._calls = calls
         self._aside = aside
         self._recorded = recorded
-        self._began_s = aside.patience.now_s if aside.patience else 0.0
+        self._began_s = aside.patience.now_s
         self._has_waited = False
         self._begin_work()
 
@@ -79,7 +79,7 @@ class MarkedChecks:
             if not stuck:
                 planner.go_on(self._unchanged_keys)
                 self._begin_work()
-            elif not (patience and patience.outlast(awaited, retry, glance)):
+            elif not patience.outlast(awaited, retry, glance):
                 return False
             elif awaited is Awaited.WORK:
                 self._has_waited = True
@@ -102,7 +102,9 @@ class MarkedChecks:
         is_kept, patience = self._scenario.system.keeps_data_s == math.inf, self._aside.patience
         if not is_kept:
             self._check_creations(operations)
-        if patience is not None and self._may_change_late(patience, has_faults=has_faults):
+        if isinstance(patience, Patience) and self._may_change_late(
+            patience, has_faults=has_faults
+        ):
             self._record_late_changes(patience, {one.key for one in operations if one.is_info})
         if is_kept:
             self._check_creations(operations)
@@ -116,8 +118,7 @@ class MarkedChecks:
             self._check(self._workload.checks_after(options, found))
 
     def _begin_work(self) -> None:
-        if self._aside.patience is not None:
-            self._aside.patience.begin(Awaited.WORK)
+        self._aside.patience.begin(Awaited.WORK)
 
     def _retry(self, planner: FinalPhase, is_last: bool) -> bool:
         before = planner.progress

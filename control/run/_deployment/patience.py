@@ -1,8 +1,8 @@
-"""Tells a slow system from a dead one, by letting hours pass in the simulator.
+"""Tells a slow system from a dead one, by waiting for minutes, or for hours in the simulator.
 
 Every wait of the set-up and of the final phase has a short time limit first. Before that limit is
-blamed on the system, `Patience` tries again after ever longer pauses. Real nodes cannot skip time,
-and a limit that the user has stated is a promise, so neither gets this second chance.
+blamed on the system, labrys tries again after pauses. A limit that the user has stated is a
+promise, and gets no second chance.
 """
 
 import math
@@ -12,7 +12,14 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from labrys.control.environments.process import State
 from labrys.control.errors import _NotHealthyError
-from labrys.control.judging._rules.remarks import Awaited, Ending, Remark, Wait, duration_text
+from labrys.control.judging._rules.remarks import (
+    LIMIT_NAMES,
+    Awaited,
+    Ending,
+    Remark,
+    Wait,
+    duration_text,
+)
 from labrys.control.nemesis._routine.age import Age
 from labrys.control.nemesis._timing.pivots import NODES_MIN
 from labrys.control.run._deployment.supervision import Supervision
@@ -20,6 +27,7 @@ from labrys.control.run.stage import Stage
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.control.systems._roles.stack import as_written, parts_of
 from labrys.control.systems.process_system import ProcessSystem
+from labrys.control.systems.registry import SIMULATED
 from labrys.workloads._promises.workload import PromiseWorkload
 
 if TYPE_CHECKING:
@@ -44,6 +52,9 @@ _LIMITS: Final = {
 LATE_S: Final = 420.0
 """Outlasts a timeout of five minutes and the polling that notices it. This much time passes without
 skipping before anything is blamed, because a program may count its ticks."""
+_REAL_LIMIT: Final = _Limit(360.0, 0)
+"""Outlasts a timeout of five minutes, and the work after it."""
+_POLL_S: Final = 0.2
 _BEFORE_TCP_S: Final = 60.0
 """The time for the last try before a silent connection breaks by itself."""
 _MARGIN_S: Final = 0.001
@@ -58,24 +69,27 @@ _IDLE_EVENTS: Final = 2000
 """If time must not be skipped, the wait ends when one pause costs this many events."""
 
 
-class Patience:
-    """The long waits of one deployment."""
+class Waiting:
+    """The long waits for real nodes. It needs no access to them, so they may be in any process."""
 
     def __init__(
         self,
         scenario: Scenario,
-        stage: Stage,
-        supervisor: Supervision,
+        clock_ns: Callable[[], int],
+        sleep: Callable[[float], None],
         remark: Callable[[Remark], None],
         give_up: Callable[[], bool],
+        say: Callable[[str], None],
     ) -> None:
         self._scenario = scenario
-        self._stage = stage
-        self._supervisor = supervisor
+        self._clock_ns = clock_ns
+        self._sleep = sleep
         self._remark = remark
         self._give_up = give_up
+        self._say = say
         self._skipped_s = 0.0
         self._began_s = dict.fromkeys(Awaited, 0.0)
+        self._announced: set[Awaited] = set()
         self.failed: dict[Awaited, Wait] = {}
         """The waits that were in vain. They are not repeated."""
         self.is_hasty = False
@@ -97,7 +111,7 @@ class Patience:
     @property
     def now_s(self) -> float:
         """The time since the run began, including the time that was skipped here."""
-        return self._stage.clock_ns() / 1e9 + self._skipped_s
+        return self._clock_ns() / 1e9 + self._skipped_s
 
     def begin(self, awaited: Awaited) -> None:
         """Count the time of this wait from now."""
@@ -106,18 +120,22 @@ class Patience:
 
     def has_patience(self, awaited: Awaited, part: ProcessSystem | None = None) -> bool:
         """Whether no limit was stated for this wait, and more time can be given to it."""
-        spec, workload = self._scenario.spec, self._scenario.workload
+        scenario = self._scenario
+        spec, workload = scenario.spec, scenario.workload
         if awaited is Awaited.WORK:
             is_stated = "eventually_within_s" in spec.workload_options or (
                 isinstance(workload, PromiseWorkload) and workload.states_patience
             )
         else:
-            promised_s = spec.progress_within or self._scenario.system.progress_within_s
+            promised_s = spec.progress_within or scenario.system.progress_within_s
             is_stated = bool(
-                (part or as_written(self._stage.system)).healthy_within_s
-                or (awaited is Awaited.RECOVERY and promised_s)
+                self._healthy_within_s(part) or (awaited is Awaited.RECOVERY and promised_s)
             )
-        return self.can_skip and not is_stated and awaited not in self.failed
+        if scenario.backend.is_simulated:
+            can_wait = self.can_skip
+        else:  # A failed start convicts nobody, and raftkv promises the usual limits.
+            can_wait = awaited is not Awaited.START_UP and spec.system != SIMULATED
+        return can_wait and not is_stated and awaited not in self.failed
 
     def outlast(
         self,
@@ -128,11 +146,66 @@ class Patience:
     ) -> bool:
         """Let time pass until `attempt` succeeds, and return whether it did within the limit.
 
-        `attempt` is told whether it is the last one. Beyond the limit, `glance` is tried instead,
-        which must leave no trace in the history.
+        `attempt` is told whether it is the last one. Beyond the limit, the simulator tries `glance`
+        instead, which must leave no trace in the history.
         """
-        if not self.has_patience(awaited, part):
+        if not self.has_patience(awaited, part) or self.hurries():
             return False
+        if awaited not in self._announced:
+            self._announced.add(awaited)
+            self._say(
+                f"waiting up to {duration_text(_REAL_LIMIT.allowed_s)} for the {awaited}; to "
+                f"fail sooner, set {LIMIT_NAMES[awaited]}"
+            )
+        began_s = self.now_s if awaited is Awaited.WORK else self._began_s[awaited]
+        is_over = is_last = False
+        while not (is_over or is_last or self._give_up()):
+            until_s = self.now_s + _PAUSE_MIN_S
+            while self.now_s < until_s and not self._give_up():
+                self._sleep(_POLL_S)
+            is_last = self.now_s - began_s >= _REAL_LIMIT.allowed_s
+            is_over = not self._give_up() and attempt(is_last)
+        ending = Ending.INTERRUPTED if self._give_up() else Ending.NEVER
+        self._note(awaited, Ending.IN_TIME if is_over else ending, _REAL_LIMIT)
+        return is_over
+
+    def _healthy_within_s(self, part: ProcessSystem | None) -> float:
+        return self._scenario.system.healthy_within_s
+
+    def _note(self, awaited: Awaited, ending: Ending, limit: _Limit) -> None:
+        waited_s = round(self.now_s - self._began_s[awaited], 3)
+        wait = Wait(awaited, ending, waited_s, limit.allowed_s)
+        self._remark(Remark(wait=wait))
+        if ending is not Ending.IN_TIME:
+            self.failed[awaited] = wait
+
+
+class Patience(Waiting):
+    """The long waits of one deployment, real or simulated."""
+
+    def __init__(
+        self,
+        scenario: Scenario,
+        stage: Stage,
+        supervisor: Supervision,
+        remark: Callable[[Remark], None],
+        give_up: Callable[[], bool],
+        say: Callable[[str], None],
+    ) -> None:
+        super().__init__(scenario, stage.clock_ns, stage.sleep, remark, give_up, say)
+        self._stage = stage
+        self._supervisor = supervisor
+
+    def outlast(
+        self,
+        awaited: Awaited,
+        attempt: Callable[[bool], bool],
+        glance: Callable[[], bool] | None = None,
+        part: ProcessSystem | None = None,
+    ) -> bool:
+        """See `Waiting`."""
+        if not (self.can_skip and self.has_patience(awaited, part)):
+            return super().outlast(awaited, attempt, glance, part)
         limit, began_s = _LIMITS[awaited], self.now_s
         if awaited is not Awaited.WORK:  # A backlog of work gets more time with each finished job.
             began_s = self._began_s[awaited]
@@ -158,15 +231,13 @@ class Patience:
             is_late = glance is not None and self._repeat(glance, began_s, limit.watched_s)
             ending = Ending.TOO_LATE if is_late else Ending.NEVER
             ending = Ending.INTERRUPTED if self._give_up() else ending
-        wait = self._noted(awaited, ending, limit)
-        if not is_over:
-            self.failed[awaited] = wait
+        self._note(awaited, ending, limit)
         return is_over
 
     def note_end(self, awaited: Awaited) -> None:
         """Record that a wait has just ended well, although it did not need `outlast`."""
-        if self.has_patience(awaited):
-            self._noted(awaited, Ending.IN_TIME, _LIMITS[awaited])
+        if self.can_skip and self.has_patience(awaited):
+            self._note(awaited, Ending.IN_TIME, _LIMITS[awaited])
 
     def await_start(self, part: ProcessSystem, timeout_s: float) -> bool:
         """Wait until a role is healthy for the first time; see `ProcessSystem.await_healthy`."""
@@ -229,11 +300,8 @@ class Patience:
         env = simulated(self._stage.env)
         return Passage(env, Traffic(), lambda is_held: None, self._supervisor)
 
-    def _noted(self, awaited: Awaited, ending: Ending, limit: _Limit) -> Wait:
-        waited_s = round(self.now_s - self._began_s[awaited], 3)
-        wait = Wait(awaited, ending, waited_s, limit.allowed_s)
-        self._remark(Remark(wait=wait))
-        return wait
+    def _healthy_within_s(self, part: ProcessSystem | None) -> float:
+        return (part or as_written(self._stage.system)).healthy_within_s
 
     def _repeat(self, has_ended: Callable[[], bool], began_s: float, limit_s: float) -> bool:
         share = _HASTY_PAUSE_SHARE if self.is_hasty else _PAUSE_SHARE

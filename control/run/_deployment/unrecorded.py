@@ -14,7 +14,7 @@ from labrys.checkers.text import json_text
 from labrys.checkers.wording import ended
 from labrys.control.clients.interpreter import Interpreter
 from labrys.control.judging._rules.remarks import Remark
-from labrys.control.run._deployment.patience import Patience
+from labrys.control.run._deployment.patience import Waiting
 from labrys.workloads import generator
 from labrys.workloads.generator import Source
 
@@ -29,8 +29,7 @@ class Aside(NamedTuple):
 
     interpreter: Callable[[Callable[[Op], Op]], Interpreter]
     """Returns an interpreter that passes its operations to a function, instead of the history."""
-    patience: Patience | None
-    """None if the nodes belong to another process, where they are real."""
+    patience: Waiting
     restarts: Callable[[], int]
     """Returns how often the supervisor has restarted a node."""
     remark: Callable[[Remark], None]

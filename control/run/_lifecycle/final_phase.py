@@ -17,9 +17,10 @@ from labrys.checkers.run._preload import Preloaded
 from labrys.checkers.run.liveness import NotRecovered
 from labrys.control.clients.interpreter import Interpreter
 from labrys.control.clients.router import Router
-from labrys.control.judging._rules.remarks import LOG
+from labrys.control.judging._rules.remarks import LOG, Awaited, Remark
 from labrys.control.run._deployment.deadlock import Observed, find_deadlock
 from labrys.control.run._deployment.final_reads import FinalReads
+from labrys.control.run._deployment.patience import Waiting
 from labrys.control.run._deployment.recap import Recap
 from labrys.control.run._deployment.unrecorded import Aside
 from labrys.control.run._lifecycle.healed_nodes import EndStates, HealedNodes
@@ -131,7 +132,7 @@ def _read(
         clients.interpreter,
         recorded=clients.recorded,
         clock_ns=clients.clock_ns,
-        aside=_aside(nodes, clients, journal),
+        aside=_aside(nodes, clients, stop, journal),
         is_scripted=clients.is_scripted,
         recap=clients.recap,
     )
@@ -151,14 +152,17 @@ def _look_for_deadlock(nodes: HealedNodes, clients: FinalClients, stop: Stop) ->
         nodes.has_failed(deadlocked, is_deadlock=True)
 
 
-def _aside(nodes: HealedNodes, clients: FinalClients, journal: Journal) -> Aside:
-    return Aside(
-        clients.unrecorded,
-        nodes.patience,
-        nodes.restarts,
-        lambda remark: clients.mark(remark.as_value(), LOG),
-        journal.say,
-    )
+def _aside(nodes: HealedNodes, clients: FinalClients, stop: Stop, journal: Journal) -> Aside:
+    def remark(one: Remark) -> None:
+        clients.mark(one.as_value(), LOG)
+
+    patience: Waiting | None = nodes.patience
+    if patience is None:
+        patience = Waiting(
+            clients.scenario, clients.clock_ns, clients.sleep, remark, stop.is_set, journal.say
+        )
+        patience.begin(Awaited.RECOVERY)
+    return Aside(clients.unrecorded, patience, nodes.restarts, remark, journal.say)
 
 
 @contextmanager

@@ -32,7 +32,7 @@ class HealedNodes:
         self._recovery: Recovery | None = None
         self._watching = ExitStack()
         self.patience: Patience | None = deployment.patience
-        """None in another process, whose nodes are real and therefore cannot skip time."""
+        """None in another process."""
 
     def recover(self, timeouts: Timeouts) -> bool:
         """Wait until the cluster is healthy. Return False after a `failure` or a stop."""

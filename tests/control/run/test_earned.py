@@ -42,6 +42,7 @@ class Counting:
 
 class Store(ProcessSystem):
     offers = {"get", "put"}
+    healthy_within_s = 0.1
     waits = 0
     def command(self, node): return ["sleep", "100"]
     def client(self, node, access): return Client(node)

@@ -315,9 +315,9 @@ def test_after_the_heal_a_dead_role_is_started_when_the_one_before_is_healthy(fi
         return True
 
     asked = faked(system, is_healthy)
-    stage = SimpleNamespace(system=system, is_real=False, clock_ns=int)
+    stage = SimpleNamespace(system=system, is_real=False, clock_ns=int, sleep=None)
     supervisor = Supervision(stage, nemesis=None)
-    patience = Patience(None, stage, supervisor, print, bool)
+    patience = Patience(None, stage, supervisor, print, bool, print)
     assert Recovery(stage, supervisor, patience, bool).await_healthy(list, 1, 1)
     assert asked[:4] == ["await db", "db", "await db", "app"]
 
