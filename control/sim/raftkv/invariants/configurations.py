@@ -6,7 +6,7 @@
   log or started from a snapshot.
 """
 
-from itertools import combinations, pairwise
+from itertools import pairwise, product
 from typing import Final
 
 from labrys.control.sim.raftkv.invariants.violation import Violation
@@ -87,8 +87,10 @@ def in_words(configuration: Configuration) -> str:
 def are_disjoint(one: Configuration, other: Configuration) -> bool:
     """Whether some quorum of the one has no member in common with some quorum of the other."""
     members = {*one.members, *other.members}
-    return any(
-        one.has_quorum(chosen) and other.has_quorum(members - {*chosen})
-        for count in range(len(members) + 1)
-        for chosen in combinations(sorted(members), count)
-    )
+    halves = one.voters, one.outgoing, other.voters, other.outgoing
+    alike: dict[tuple[bool, ...], list[NodeId]] = {}
+    for node in sorted(members):  # Only the number of nodes from each such group matters.
+        alike.setdefault(tuple(node in half for half in halves), []).append(node)
+    parts = ([group[:count] for count in range(len(group) + 1)] for group in alike.values())
+    choices = ({node for part in each for node in part} for each in product(*parts))
+    return any(one.has_quorum(chosen) and other.has_quorum(members - chosen) for chosen in choices)

@@ -2,6 +2,7 @@
 
 import contextlib
 import random
+from itertools import combinations
 
 import pytest
 from tests.control.sim.sim_rig import Rig, running
@@ -408,3 +409,18 @@ def test_what_is_told_is_flushed(bug: str | None) -> None:
 def test_promises_of_whole_nodes(bug: str | None, promise: str | None) -> None:
     told = broken(bug)
     assert (told.partition(":")[0] if told is not None else None) == promise, told
+
+
+def test_disjoint_quorums_agree_with_a_search_through_all_subsets() -> None:
+    nodes = [f"n{number}" for number in range(6)]
+    subsets = [{*each} for count in range(7) for each in combinations(nodes, count)]
+    for rng in map(random.Random, range(200)):
+        halves = [tuple(rng.sample(nodes, rng.randint(least, 5))) for least in (1, 0, 1, 0)]
+        one, other = Configuration(*halves[:2]), Configuration(*halves[2:])
+        found = any(one.has_quorum(each) and other.has_quorum({*nodes} - each) for each in subsets)
+        assert are_disjoint(one, other) is found
+
+
+def test_quorums_of_the_largest_cluster_can_be_compared() -> None:
+    nodes = tuple(f"n{number}" for number in range(253))
+    assert not are_disjoint(Configuration(nodes), Configuration(nodes[1:], nodes))
