@@ -18,7 +18,7 @@ _NO_NEW_PRIVILEGES: Final = 38
 _WRITE_FILE: Final = 1 << 1
 _RIGHTS: Final = (0x1FF2, 0x3FF2, 0x7FF2)
 """For each version of Landlock: its rights to write, remove, create, move and truncate."""
-_DEVICES: Final = ("/dev/null", "/dev/zero", "/dev/full", "/dev/tty")
+_DEVICES: Final = ("/dev/null", "/dev/zero", "/dev/full")
 
 
 class Landlock:

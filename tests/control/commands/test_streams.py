@@ -217,7 +217,7 @@ def test_there_is_no_way_round_the_standard_streams():
     """Of the controller; programs in nodes have their own."""
     folder = Path(control.__file__).parent
     by_others = {"streams.py", "recorder.py", "mydb_service.py", "pysyncobj_service.py"}
-    by_others.add("_read_only.py")  # a program of its own, whose output labrys reads
+    by_others.add("keeper.py")  # a program of its own, whose output labrys reads
     ways = re.compile(r"sys\.__std(out|err)__|os\.write\((1|2),|/dev/tty|std(out|err)\.buffer")
     found = [
         str(path.relative_to(folder))
