@@ -18,6 +18,7 @@ import sys
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from operator import attrgetter
 from pathlib import Path
 from threading import Event, Thread
 from typing import Final, NamedTuple, TypeVar
@@ -54,6 +55,7 @@ _RESPONSE: Final = struct.Struct("Q12xI")
 _AT_FDCWD: Final = -100
 _PATH_BYTES_MAX: Final = 4096
 _POLL_MS: Final = 50
+_version: Final = attrgetter("st_size", "st_ctime_ns")
 _TOOLS: Final = ("cc", "git")
 """labrys runs these itself, and every CI runner has them. Their files are not recorded."""
 
@@ -162,8 +164,9 @@ class _Recorder:
         opened = os.open(f"{process}/{start}/{path}", os.O_PATH)
         try:
             real = os.readlink(f"/proc/self/fd/{opened}")
-            # A node has its own mounts, so the same path may be another file here.
-            if os.path.isfile(real) and os.path.samestat(os.stat(real), os.fstat(opened)):
+            # A node has its own mounts, so the same path may be another file here. The private
+            # view changes the device and inode of each file, but not its size and time.
+            if os.path.isfile(real) and _version(os.stat(real)) == _version(os.fstat(opened)):
                 self._files.add(Path(real))
         finally:
             os.close(opened)
