@@ -9,6 +9,7 @@ other programs on the machine are not recorded. The filter cannot be removed, so
 import ctypes
 import errno
 import fcntl
+import filecmp
 import os
 import re
 import select
@@ -18,7 +19,6 @@ import sys
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from operator import attrgetter
 from pathlib import Path
 from threading import Event, Thread
 from typing import Final, NamedTuple, TypeVar
@@ -55,7 +55,6 @@ _RESPONSE: Final = struct.Struct("Q12xI")
 _AT_FDCWD: Final = -100
 _PATH_BYTES_MAX: Final = 4096
 _POLL_MS: Final = 50
-_version: Final = attrgetter("st_size", "st_ctime_ns")
 _TOOLS: Final = ("cc", "git")
 """labrys runs these itself, and every CI runner has them. Their files are not recorded."""
 
@@ -164,9 +163,8 @@ class _Recorder:
         opened = os.open(f"{process}/{start}/{path}", os.O_PATH)
         try:
             real = os.readlink(f"/proc/self/fd/{opened}")
-            # A node has its own mounts, so the same path may be another file here. The private
-            # view changes the device and inode of each file, but not its size and time.
-            if os.path.isfile(real) and _version(os.stat(real)) == _version(os.fstat(opened)):
+            # A node has its own mounts, so the same path may be another file here.
+            if os.path.isfile(real) and filecmp.cmp(real, f"/proc/self/fd/{opened}"):
                 self._files.add(Path(real))
         finally:
             os.close(opened)

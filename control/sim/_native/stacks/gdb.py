@@ -8,6 +8,7 @@ At a start the libraries are loaded only once gdb has run the program to its ent
 runs this module, as `python -m MODULE PID FOLDER`, to learn where they lie.
 """
 
+import filecmp
 import os
 import shlex
 import shutil
@@ -112,7 +113,7 @@ def _symbols(pid: int, folder: Path) -> Iterator[str]:
 def _path(memory: Memory, module: Module, folder: Path) -> str:
     """Return where gdb finds a file, which may exist only in the mounts of the run."""
     with suppress(OSError):
-        if os.path.samefile(module.path, memory.outside(module)):
+        if filecmp.cmp(module.path, memory.outside(module)):
             return module.path
     with suppress(OSError):  # it was deleted
         return shutil.copy(memory.outside(module), str(folder))
