@@ -9,6 +9,7 @@ other programs on the machine are not recorded. The filter cannot be removed, so
 import ctypes
 import errno
 import fcntl
+import filecmp
 import os
 import re
 import select
@@ -163,7 +164,7 @@ class _Recorder:
         try:
             real = os.readlink(f"/proc/self/fd/{opened}")
             # A node has its own mounts, so the same path may be another file here.
-            if os.path.isfile(real) and os.path.samestat(os.stat(real), os.fstat(opened)):
+            if os.path.isfile(real) and filecmp.cmp(real, f"/proc/self/fd/{opened}"):
                 self._files.add(Path(real))
         finally:
             os.close(opened)
