@@ -65,6 +65,9 @@ class FaultEvent(msgspec.Struct, frozen=True, omit_defaults=True):
     log_lines: dict[str, dict[str, int]] = {}
     """On applied or failed, if the fault can excuse a crash of a real node: how many lines each log
     of its targets had before it began."""
+    is_command: bool | None = None
+    """On planned: whether a user's fault only sends requests and leaves nothing to undo. On undone:
+    False if the process of a target has ended, so that the fault did more than that."""
 
 
 def _event_text(at: Mapping[str, Any], *, is_brief: bool = False) -> str:

@@ -1,6 +1,6 @@
 """What each kind of fault does. Code that depends on an effect reads this table."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
 from labrys.checkers.fault import FaultEvent
@@ -71,15 +71,20 @@ def effects_of(event: FaultEvent) -> Effects:
     return effects_of_kind(event.kind, is_own=event.shadows_built_in)
 
 
-def is_command(planned: FaultEvent) -> bool:
-    """Whether a fault only sends requests, and so excuses nothing else."""
-    return bool(planned.plan.get(COMMAND))
+def without_commands(faults: Sequence[FaultEvent]) -> list[FaultEvent]:
+    """Leave out the commands. They only send requests, and so excuse nothing else."""
+    last = {event.id: event.is_command for event in faults if event.is_command is not None}
+    return [event for event in faults if not last.get(event.id)]
 
 
-def can_lose_requests(planned: FaultEvent) -> bool:
-    """Whether even a correct store may never answer a request that meets this fault."""
-    is_slow_disk = planned.kind == "disk" and planned.plan.get("mode") == "slow"
-    return not (effects_of(planned).only_slows or is_slow_disk or is_command(planned))
+def losing_requests(faults: Sequence[FaultEvent]) -> list[FaultEvent]:
+    """Return the faults during which even a correct store may never answer a request."""
+    slow_disks = {one.id for one in faults if one.kind == "disk" and one.plan.get("mode") == "slow"}
+    return [
+        event
+        for event in without_commands(faults)
+        if not (effects_of(event).only_slows or event.id in slow_disks)
+    ]
 
 
 def effects_of_kind(kind: str, *, is_own: bool = False) -> Effects:

@@ -7,7 +7,7 @@ fault: other nodes have every right to stall.
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
-from labrys.checkers._support.fault_effects import is_command
+from labrys.checkers._support.fault_effects import without_commands
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import FOREVER
 from labrys.checkers.run._facts.timeline import Timeline
@@ -84,8 +84,8 @@ class Stalls:
 def _hits(nodes: Sequence[str], faults: Sequence[FaultEvent]) -> Iterator[_Hit]:
     """Yield which nodes each fault may have touched, and when, in the order of their beginnings."""
     undone = {event.id: event.time for event in faults if event.stage is FaultStage.UNDONE}
-    for event in faults:
-        if event.stage is not FaultStage.PLANNED or is_command(event):
+    for event in without_commands(faults):
+        if event.stage is not FaultStage.PLANNED:
             continue
         hit = {*(nodes if event.kind in _OF_ALL_NODES else event.targets or nodes)}
         for node, unheard in (event.plan.get("grudge") or {}).items():

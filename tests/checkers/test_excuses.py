@@ -3,10 +3,13 @@
 from datetime import UTC, datetime
 
 import pytest
+from tests.checkers.played_run import Played
 from tests.checkers.test_crashes import KILL, SEGV, SERVED, S
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
+from labrys.checkers.history import MAIN, History
+from labrys.checkers.run._facts.calm import Calm
 from labrys.checkers.run._logs.excuses import Outage, for_outage
 from labrys.checkers.run._logs.marks import NOT_STORED, STARTED, End
 from labrys.checkers.run.logs import LogPatterns
@@ -113,3 +116,16 @@ def test_a_finding_names_an_unconfirmed_fault():
     results = {"logs": judged(faults, [STARTED, End(1, SEGV, at_ms=11_000).line()])}
     (finding,) = with_faults(results, SERVED, faults, lambda node, line: None)["logs"].findings
     assert finding.data["faults"] == "Active faults: pause n1 (not confirmed)."
+
+
+@pytest.mark.parametrize(
+    ("at_first", "at_last", "excuses"),
+    [(True, None, False), (True, False, True), (None, None, True)],
+)
+def test_a_command_excuses_no_error_unless_its_node_has_stopped(at_first, at_last, excuses):
+    faults = [
+        FaultEvent(1, FaultStage.PLANNED, 0, "tidy", ("n1",), is_command=at_first),
+        FaultEvent(1, FaultStage.UNDONE, 9 * S, "tidy", is_command=at_last),
+    ]
+    (read,) = History(Played().op("read", error="failed-request").ops).operations
+    assert Calm(faults).is_undisturbed(read, MAIN) is not excuses

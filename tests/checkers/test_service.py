@@ -18,10 +18,11 @@ NODES = ("n1", "n2", "n3")
 TICK_NS = 100_000_000
 
 
-def fault(kind, start_s, end_s, targets=NODES, **plan):
+def fault(kind, start_s, end_s, targets=NODES, *, is_command=None, **plan):
     times = {FaultStage.PLANNED: start_s, FaultStage.APPLIED: start_s, FaultStage.UNDONE: end_s}
     return [
-        FaultEvent(start_s, it, round(at * 1e9), kind, targets, plan) for it, at in times.items()
+        FaultEvent(start_s, it, round(at * 1e9), kind, targets, plan, is_command=is_command)
+        for it, at in times.items()
     ]
 
 
@@ -135,7 +136,8 @@ def test_timeouts_count_outside_faults_and_recoveries(is_down, error_s, counts):
         (fault("delay", 4, 9), True),
         (fault("disk", 4, 9, mode="slow"), True),
         (fault("disk", 4, 9, mode="eio"), False),
-        (fault("compact", 4, 9, command=True), True),
+        (fault("compact", 4, 9, is_command=True), True),
+        (fault("stop", 4, 9, command=True), False),
     ],
 )
 @pytest.mark.parametrize("ends_in_time", [False, True])

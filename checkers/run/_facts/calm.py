@@ -9,6 +9,7 @@ from bisect import bisect_right
 from collections.abc import Sequence
 from typing import Final
 
+from labrys.checkers._support.fault_effects import without_commands
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import FINAL, FOREVER, Operation
 
@@ -53,6 +54,7 @@ class Calm:
     """Takes the operations of a run in order of invocation."""
 
     def __init__(self, faults: Sequence[FaultEvent]) -> None:
+        faults = without_commands(faults)
         self._periods = FaultPeriods([each for each in faults if each.kind != _LOSES_NOTHING])
         self._periods_over = 0
         self._reconnected: set[int | str] = set()

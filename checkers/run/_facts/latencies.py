@@ -7,8 +7,8 @@ by letting its slow requests time out.
 from bisect import bisect_right
 from collections.abc import Sequence
 
-from labrys.checkers._support.fault_effects import can_lose_requests
-from labrys.checkers.fault import FaultEvent, FaultStage
+from labrys.checkers._support.fault_effects import losing_requests
+from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import Operation
 from labrys.checkers.op import Op
 from labrys.checkers.run._facts.calm import _SETTLE_NS, FaultPeriods
@@ -23,9 +23,7 @@ class Latencies:
         self, faults: Sequence[FaultEvent], standstills: Sequence[Interval], timeout_s: float
     ) -> None:
         """Clients name their errors freely, so a failure after half of `timeout_s` counts too."""
-        planned = (each for each in faults if each.stage is FaultStage.PLANNED)
-        harmless = {each.id for each in planned if not can_lose_requests(each)}
-        self._periods = FaultPeriods([each for each in faults if each.id not in harmless])
+        self._periods = FaultPeriods(losing_requests(faults))
         self._standstills = Times(standstills)
         self.excuses_some = bool(self._periods.ends_ns or standstills)
         self._least_ns = timeout_s * 1e9 / 2

@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Final, NamedTuple
 
 from labrys.checkers._promises.promise import NOT_YET
-from labrys.checkers._support.fault_effects import can_lose_requests
+from labrys.checkers._support.fault_effects import losing_requests
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import _FAIL, _OK, FOREVER, Operation
 from labrys.checkers.op import Op
@@ -67,7 +67,7 @@ class Timeline:
         """The nodes that got writes, and the nodes that got reads."""
         self._asked = defaultdict[str | None, Times](Times)
         """By node: when it was asked in vain."""
-        losing = [span for span in self.spans if can_lose_requests(span.planned)]
+        losing = spans_of(losing_requests(evidence.faults))
         self._losing = Times((span.start_ns, span.end_ns) for span in losing)
         self._away = defaultdict[str | None, Times](Times)
         for span in self.spans:

@@ -13,15 +13,20 @@ lost. The fault is then *unconfirmed*: a crash in its time is neither a finding 
 
 import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from signal import SIGKILL
 from typing import Any, Final, NamedTuple
 
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import FOREVER
 from labrys.checkers.run._logs.dating import Written
-from labrys.checkers.run._logs.marks import OOM, OWN_FAULT, STOPPING, TIME_SKIP, End
+from labrys.checkers.run._logs.last_words import ABORTS
+from labrys.checkers.run._logs.lives import Life
+from labrys.checkers.run._logs.marks import OOM, OWN_FAULT, SET_UP, STOPPING, TIME_SKIP, End
+from labrys.checkers.run._logs.tally import STOPS, is_always_bug
 
 AFTER_REPAIR_NS: Final = 10 * 10**9
 """How long a process may still be affected after its disk is repaired or its clock catches up."""
+_IN_SET_UP: Final = "the cluster had not yet become healthy"
 _WITHOUT_ERRORS: Final = frozenset({"slow", "hang"})
 _LOSES_DATA: Final = "lost-flush"
 _MAY_EXCUSE: Final = ("disk", "corrupt", "oom")
@@ -113,6 +118,30 @@ class Excuses:
         known = {event.id for event, _ in self._bad_disks}
         failed = (event for event in self._events if event.kind == "corrupt" and event.error)
         self._bad_disks += [(event, {}) for event in failed if event.id not in known]
+
+    def for_end(self, life: Life, *, has_served: bool) -> str | None:
+        """Return how the set-up or a fault explains the end of a process, if one of them does."""
+        end = life.end
+        if end is None or is_always_bug(life):
+            return None
+        if SET_UP in end.during:
+            return _IN_SET_UP
+        # Many correct programs exit with 1 or with a stack trace, but none aborts or panics.
+        if STOPPING in end.during and end.signal not in ABORTS and not life.reports:
+            return f"a graceful stop ended it with {end.how}"
+        if TIME_SKIP in end.during and not (life.reports or life.fatal):
+            return "skipped time may have looked like a stall to its watchdog"
+        had_oom_kills = any(facts.get("oom_kills") for _, facts in self._seen("oom"))
+        if OOM in end.during and (end.signal is SIGKILL or had_oom_kills):
+            return "the oom fault made it run out of memory"
+        own = [what.partition(":")[2] for what in end.during if what.startswith(OWN_FAULT)]
+        if own and (end.code == 0 or end.signal in STOPS):
+            return f"the fault {own[0]} stopped it"
+        if end.life is None and life.fatal is None and not life.reports:  # an earlier release
+            if kind := next((e.kind for e in self._events if e.kind not in _END_NO_PROCESS), None):
+                return f"the fault {kind} may have ended it"
+            return None if has_served else _IN_SET_UP
+        return None
 
     def bad_disk(self, life: int, age_ms: int | None, reports: Sequence[Written]) -> str | None:
         """Return what was wrong with the disk of this life at that age, or at any if it is None.
@@ -212,14 +241,6 @@ class Excuses:
                 jump_ms = plan.get("jump_ms") or plan.get("strobe_ms") or math.inf
                 latest_ns = max(latest_ns, event.time + abs(jump_ms) * 10**6 + AFTER_REPAIR_NS)
         return latest_ns
-
-    def had_oom_kills(self) -> bool:
-        """Whether the kernel killed a process there."""
-        return any(facts.get("oom_kills") for _, facts in self._seen("oom"))
-
-    def ending_kind(self) -> str | None:
-        """Return a kind of fault there whose ends earlier releases marked as a process's own."""
-        return next((e.kind for e in self._events if e.kind not in _END_NO_PROCESS), None)
 
     def _was_aimed(self, event: FaultEvent) -> bool:
         return self._node in self._plans.get(event.id, event).targets

@@ -6,7 +6,7 @@ from functools import partial
 from typing import Any, Final
 
 from labrys.control.errors import ClusterError
-from labrys.control.systems._programs.system_uses import members_used_by
+from labrys.control.systems._programs.system_uses import PROGRAMS, members_used_by
 from labrys.control.systems.own_fault import Fault
 
 _OF_MACHINES: Final = ("run", "pid", "upload")
@@ -20,12 +20,20 @@ def acts_on_machines(fault: type, system: type) -> bool:
     return not members_used_by(fault, system).isdisjoint(_OF_MACHINES)
 
 
+def acts_on_processes(fault: type, system: type) -> bool:
+    """Whether the code of a fault uses the system's `pid`, or a method such as `kill`."""
+    return not members_used_by(fault, system).isdisjoint((*_OF_PROCESSES, "pid"))
+
+
 def is_command(fault: type, system: type) -> bool:
     """Whether a fault looks like a maintenance command: it has no undo, and stops no process."""
-    is_hosted = fault.__module__.startswith("labrys.control.systems._hosting")
-    if is_hosted or getattr(fault, "undo", None) is not Fault.undo:
-        return False
-    return members_used_by(fault, system).isdisjoint((*_OF_PROCESSES, "pid"))
+    has_undo = getattr(fault, "undo", None) is not Fault.undo
+    return not has_undo and not acts_on_processes(fault, system)
+
+
+def only_sends_requests(fault: type, system: type) -> bool:
+    """Whether the code of a fault has no other means to reach the process of a node."""
+    return members_used_by(fault, system).isdisjoint((*_OF_PROCESSES, *_OF_MACHINES, PROGRAMS))
 
 
 def conflict_of(fault: type[Fault] | None, needs: Collection[str]) -> str | None:

@@ -2,21 +2,28 @@
 
 Clients and libraries have methods such as `run` too, so a name alone says nothing. The system is
 followed from `self.system` through variables, attributes, arguments and results. Like `own_code`,
-this only chooses defaults, and must not be relied on for safety.
+this must not be relied on for safety.
 """
 
 import ast
+import re
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 from types import ModuleType
+from typing import Final
 
 from labrys.control.systems._programs.imports import parsed
 from labrys.control.systems._programs.own_code import modules_of
 from labrys.control.systems.process_system import ProcessSystem
 
+PROGRAMS: Final = "other programs"
+"""Among the members, this says that the code runs programs or sends signals without the system."""
+_OF_PROGRAMS: Final = re.compile(
+    r"(subprocess|docker|paramiko|psutil)\b|(os|posix)\.(kill|system|popen|(posix_)?spawn)"
+)
 _Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 
@@ -34,8 +41,21 @@ def members_used_by(fault: type, system: type) -> frozenset[str]:
                     ast.Name("getattr"), [holder, ast.Constant(str(name)), *_]
                 ) if code.is_system(holder, scope):
                     used.add(name)
+                case ast.Name() | ast.Attribute() if _OF_PROGRAMS.match(_origin(node, scope)):
+                    used.add(PROGRAMS)
+                case ast.Import([ast.alias(name), *_]) | ast.ImportFrom(str(name)):
+                    used.update([PROGRAMS] if _OF_PROGRAMS.match(name) else ())
             waiting += [each for each in code.meant_by(node, scope) if each not in waiting]
     return frozenset(used)
+
+
+def _origin(node: ast.expr, scope: "_Definition") -> str:
+    """Return the full name of what a name or an attribute refers to, such as `os.kill`."""
+    first, dot, rest = ast.unparse(node).partition(".")
+    found = vars(scope.module).get(first)
+    if isinstance(found, ModuleType):
+        return f"{found.__name__}{dot}{rest}"
+    return ".".join(str(getattr(found, part, "")) for part in ("__module__", "__name__"))
 
 
 class _Definition:
