@@ -13,7 +13,7 @@ from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.verdict import Verdict
 from labrys.workloads import generator as gen
 from labrys.workloads._exposure import exposing
-from labrys.workloads._exposure.probe import Probed, probe
+from labrys.workloads._exposure.probe import probe
 from labrys.workloads._exposure.unusual import LARGE_TEXTS, TEXTS, Unusual
 from labrys.workloads.client import DefiniteError, IndefiniteError, completion_of_error
 from labrys.workloads.generator.simulate import simulate
@@ -173,14 +173,14 @@ def test_an_outage_uses_up_no_spare_keys() -> None:
     assert len({op.key for op in history}) < 30
 
 
-def probed(store: Store) -> Probed | None:
+def probed(store: Store) -> frozenset[Unusual] | None:
     dialogue = probe(ALL)
     op = next(dialogue)
     try:
         while True:
             op = dialogue.send(complete(store, op))
     except StopIteration as end:
-        result: Probed | None = end.value
+        result: frozenset[Unusual] | None = end.value
         return result
 
 
@@ -203,10 +203,7 @@ def short(value: Any) -> Any:
     ids=["json", "converts", "raises", "refuses-long", "empty-is-absent", "cuts"],
 )
 def test_the_probe_accepts_what_is_answered(store: Store, accepted: frozenset[Unusual]) -> None:
-    result = probed(store)
-    assert result is not None
-    assert result.accepted == accepted
-    assert result.still_serves
+    assert probed(store) == accepted
 
 
 def test_the_probe_says_nothing_about_a_node_that_takes_no_number() -> None:

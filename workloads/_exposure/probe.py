@@ -2,15 +2,13 @@
 
 The probe runs before the first fault, on keys that no history contains, and finds no bugs itself.
 What is refused or ends in an error is left out of the run. What is answered is sent in the run,
-even if the answer was wrong, so that the checkers see it.
+even if the answer was wrong, so that the checkers see it. A crash is in the node's log.
 """
 
 import collections.abc
 from collections.abc import Collection
 from itertools import pairwise
 from typing import Final, TypeVar
-
-import msgspec
 
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.errors import _is_answer
@@ -33,19 +31,9 @@ Dialogue = collections.abc.Generator[Op, Op, _T]
 """Yields operations, and is sent the completion of each."""
 
 
-class Probed(msgspec.Struct, frozen=True):
-    """The result of a probe."""
-
-    accepted: frozenset[Unusual]
-    text_failed: bool = False
-    """Whether an operation with a text did not succeed."""
-    still_serves: bool = True
-    """Whether a number could be written after that."""
-
-
-def probe(wanted: Collection[Unusual]) -> Dialogue[Probed | None]:
+def probe(wanted: Collection[Unusual]) -> Dialogue[frozenset[Unusual] | None]:
     """Try the wanted operations. The result is None if the node does not even take a number."""
-    if not (yield from _takes_number()):
+    if (yield from _read_back(1)) is None:
         return None
     requests = {
         Unusual.CAS_ON_MISSING: template("cas", [0, 1], key=_MISSING_KEY),
@@ -55,33 +43,26 @@ def probe(wanted: Collection[Unusual]) -> Dialogue[Probed | None]:
     for kind, request in requests.items():
         if kind in wanted and _is_answer((yield request)):
             accepted.add(kind)
-    if not TEXTS.keys() & {*wanted}:
-        return Probed(frozenset(accepted))
-    texts, failed = yield from _texts(wanted)
-    still_serves = not failed or (yield from _takes_number())
-    return Probed(frozenset(accepted | texts), failed, still_serves)
+    if TEXTS.keys() & {*wanted}:
+        accepted |= yield from _texts(wanted)
+    return frozenset(accepted)
 
 
-def _takes_number() -> Dialogue[bool]:
-    return (yield from _read_back(1)) is not None
-
-
-def _texts(wanted: Collection[Unusual]) -> Dialogue[tuple[set[Unusual], bool]]:
-    """Return the accepted kinds of texts, and whether an operation failed."""
+def _texts(wanted: Collection[Unusual]) -> Dialogue[set[Unusual]]:
+    """Return the accepted kinds of texts."""
     for text in _PLAIN_TEXTS:
         read = yield from _read_back(text)
         if read is None or read.value != text:
-            return set(), read is None
-    accepted, failed = set(), False
+            return set()
+    accepted = set()
     for kind, text in TEXTS.items():
         if kind not in wanted or (kind in _SHORTER and _SHORTER[kind] not in accepted):
             continue
         read = yield from _read_back(text)
-        failed |= read is None
         # Some databases treat the empty text as no value, by design.
         if read is not None and (text or read.value is not None):
             accepted.add(kind)
-    return accepted, failed
+    return accepted
 
 
 def _read_back(value: object) -> Dialogue[Op | None]:

@@ -6,8 +6,10 @@ from typing import Final
 
 import msgspec
 
+from labrys.checkers import kinds
 from labrys.checkers.kinds import STALE
 from labrys.checkers.op import Op, OpType
+from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.judging._rules.facts import Facts, Results
 from labrys.control.systems._programs.run_code import stand_ins
@@ -33,6 +35,12 @@ def hint_at_unusual_operations(results: Results, facts: Facts) -> Results:
         return results
     swaps = {one.call for one in facts.named if one.f == "cas" and spec.workload == READ_WRITE.name}
     hinted = {}
+    if _has_crashed_in_trial(results, facts):
+        advice = (
+            "labrys had just tried long and non-ASCII strings; to test without them, add "
+            "--option texts=false"
+        )
+        hinted[LogPatterns.name] = _with_advice(results[LogPatterns.name], advice)
     for name, result in invalid.items():
         keys = {finding.key for finding in result.findings}
         if keys and all(swaps.intersection(finding.ops) for finding in result.findings):
@@ -49,6 +57,14 @@ def hint_at_unusual_operations(results: Results, facts: Facts) -> Results:
             )
         hinted[name] = _with_advice(result, advice)
     return results | hinted
+
+
+def _has_crashed_in_trial(results: Results, facts: Facts) -> bool:
+    """Whether a node has crashed before the first answer in a test with strings."""
+    options, logs = facts.spec.workload_options, results.get(LogPatterns.name)
+    has_texts = options.get("texts", True) and options.get("unusual", True)
+    has_crashed = logs is not None and any(each.kind == kinds.CRASH for each in logs.findings)
+    return bool(has_texts and has_crashed and not facts.overview.served_before_heal_ns)
 
 
 def _each_has(result: CheckResult, facts: Facts, is_wanted: Callable[[Op], bool]) -> bool:

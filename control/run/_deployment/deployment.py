@@ -25,7 +25,7 @@ from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.nemesis import Nemesis
 from labrys.control.run._deployment.patience import Patience
 from labrys.control.run._deployment.paused import Paused
-from labrys.control.run._deployment.probing import HarmedError, accepted_by_system
+from labrys.control.run._deployment.probing import accepted_by_system
 from labrys.control.run._deployment.recovery import Recovery
 from labrys.control.run._deployment.supervision import Supervision
 from labrys.control.run._deployment.turn import Turn
@@ -51,7 +51,6 @@ from labrys.control.systems.own_file import _unused_command, place_of
 from labrys.control.systems.process_system import Access, ProcessSystem
 from labrys.control.temporary import remove_left_folders
 from labrys.workloads.client import UnavailableError
-from labrys.workloads.register import Values
 
 if TYPE_CHECKING:
     from labrys.control._moves.nodes import Nodes
@@ -100,7 +99,6 @@ class Deployment:
         self.transcriber = Transcriber(stage, scenario.spec, directory.path)
         self._mirror = Mirror(directory.path)
         self._until_end = ExitStack()
-        self._is_harmed_by_text = False
         self._has_booted = False
         self._began_at = time.time()
         self.paused: Paused | None = None
@@ -215,8 +213,8 @@ class Deployment:
     ) -> bool:
         """Boot the system, unless it comes from a snapshot, and get ready for the main phase.
 
-        Returns False if it gave up, or has to begin again `without_texts`. Clients made during the
-        set-up get `access`. Raises UsageError if they lack an operation that the test `needs`.
+        Returns False if it gave up. Clients made during the set-up get `access`. Raises UsageError
+        if they lack an operation that the test `needs`.
         """
         scenario, system = self.scenario, self.system
         self._own_errors.start()
@@ -243,8 +241,9 @@ class Deployment:
             where = f"{place_of(scenario.system)}: client()"
             assert_has(first, sorted(needs), scenario.spec.workload, where)
         send_first_requests(scenario, lambda node: system.client(node, access))
-        if needs and not self._probe(access):
-            return False
+        if needs:
+            run, margin_s = self._directory.path.name, access._margin_s or 0.0
+            scenario.accepted = accepted_by_system(scenario, self.stage, run, margin_s)
         if self.stage.is_real and not scenario.spec.no_invariants:
             self.crashes.begin()
         if self.stage.is_real and scenario.backend.has_network:
@@ -261,21 +260,6 @@ class Deployment:
         self._own_errors.start()
         with _one_by_one():
             self.nemesis._set_up_only(lead_in.PASSIVE_KINDS)
-
-    def _probe(self, access: Access) -> bool:
-        """Find out which unusual operations the system takes, and return whether it survived."""
-        scenario = self.scenario
-        try:
-            scenario.accepted = accepted_by_system(
-                scenario, self.stage, self._directory.path.name, access._margin_s or 0.0
-            )
-        except HarmedError:
-            self._say(
-                "a node crashed or stopped serving when labrys tested whether it accepts string "
-                "values"
-            )
-            self._is_harmed_by_text = True
-        return not self._is_harmed_by_text
 
     @contextmanager
     def moved_nodes(self) -> Iterator["Nodes"]:
@@ -300,19 +284,6 @@ class Deployment:
         if not self.stage._needs_native():
             return None
         return msgspec.structs.replace(self.scenario.spec, native=True)
-
-    def without_texts(self) -> tuple[Spec, str] | None:
-        """If a text has harmed the system, return the test with which to begin again, and the
-        option that it changes."""
-        if not self._is_harmed_by_text:
-            return None
-        spec = self.scenario.spec
-        is_large = self.scenario.options.values is Values.LARGE
-        name, value = ("values", Values.DISTINCT.value) if is_large else ("texts", False)
-        plain = msgspec.structs.replace(
-            spec, workload_options={**spec.workload_options, name: value}
-        )
-        return plain, f"{name}={str(value).lower()}"
 
     def recovery(self) -> Recovery:
         """Begin a recovery. Call it when the faults have just been undone."""

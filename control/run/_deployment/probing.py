@@ -5,12 +5,11 @@ from functools import partial
 from typing import Final
 
 from labrys.checkers.op import Op, OpType
-from labrys.control.environments.process import State
 from labrys.control.run._deployment.clients import Clients, interpreter_for
 from labrys.control.run.stage import Stage
 from labrys.control.spec._scenario.scenario import Scenario
 from labrys.workloads import generator
-from labrys.workloads._exposure.probe import Dialogue, Probed, probe
+from labrys.workloads._exposure.probe import Dialogue, probe
 from labrys.workloads._exposure.unusual import LARGE_TEXTS, TEXTS, Unusual
 from labrys.workloads.generator import PENDING, Generator, Step
 from labrys.workloads.generator.context import Context
@@ -18,18 +17,12 @@ from labrys.workloads.register import Values
 
 _TAKES_ALL: Final = "raftkv"
 _ENDS_AT_LONG_VALUES: Final = "goraft"
-_EXIT_S: Final = 0.2
-"""How long a process that a text has crashed may take to end."""
-
-
-class HarmedError(Exception):
-    """A text has crashed a node, or has made it stop serving."""
 
 
 def accepted_by_system(
     scenario: Scenario, stage: Stage, run: str, margin_s: float
 ) -> frozenset[Unusual]:
-    """Return the unusual operations that the test can send. Raises HarmedError."""
+    """Return the unusual operations that the test can send."""
     wanted = _wanted(scenario)
     if not wanted or scenario.spec.system == _TAKES_ALL:
         return wanted
@@ -48,13 +41,8 @@ def accepted_by_system(
     for node in scenario.client_nodes:  # perhaps only the leader serves
         talk, others = _Talk(probe(wanted)), {*scenario.client_nodes} - {node}
         interpreter.run(generator.on_threads([0], _Asking(talk)), without=others)
-        if (probed := talk.result) is None:
-            continue
-        if probed.text_failed:
-            stage.sleep(_EXIT_S)
-            if not probed.still_serves or State.DEAD in map(stage.system.state, stage.env.nodes):
-                raise HarmedError
-        return probed.accepted
+        if talk.result is not None:
+            return talk.result
     return frozenset()
 
 
@@ -73,10 +61,10 @@ def _wanted(scenario: Scenario) -> frozenset[Unusual]:
 class _Talk:
     """A probe in progress."""
 
-    def __init__(self, dialogue: Dialogue[Probed | None]) -> None:
+    def __init__(self, dialogue: Dialogue[frozenset[Unusual] | None]) -> None:
         self._dialogue = dialogue
         self.request: Op | None = next(dialogue)
-        self.result: Probed | None = None
+        self.result: frozenset[Unusual] | None = None
 
     def answer(self, completion: Op) -> None:
         try:

@@ -98,7 +98,7 @@ def test_a_correct_server_passes_with_fragments_and_large_values(tmp_path):
         ("truncates", (), "valid", 5000),
         ("truncates", LARGE, "invalid", 70_000),
         ("refuses", LARGE, "valid", 9000),
-        ("crashes", LARGE, "valid", 5000),
+        ("crashes", (), "valid", 5000),
     ],
 )
 def test_only_a_large_value_that_comes_back_wrong_is_a_bug(
@@ -108,6 +108,13 @@ def test_only_a_large_value_that_comes_back_wrong_is_a_bug(
     assert (results["verdict"], largest_value(results)) == (verdict, largest)
     findings = results["checkers"]["linearizable"].get("findings", ())
     assert all(len(finding["message"]) < 5000 for finding in findings)
+
+
+@SIMULATED
+def test_a_crash_in_the_trial_of_strings_is_a_finding(tmp_path):
+    logs = run(tmp_path, "crashes", *LARGE).results()["checkers"]["logs"]
+    assert [finding["kind"] for finding in logs["findings"]] == ["crash"]
+    assert "--option texts=false" in logs["hint"]
 
 
 @pytest.mark.parametrize("other", [{"texts": False}, {"unusual": False}, {"level": "eventual"}])
