@@ -6,7 +6,10 @@ from itertools import combinations
 import pytest
 from tests.checkers.played_run import NODES, SECOND, Played, is_read
 
+from labrys.checkers.checker import Evidence
+from labrys.checkers.history import History
 from labrys.checkers.run._facts.timeline import Traffic
+from labrys.checkers.run._logs.marks import STARTED
 from labrys.checkers.run.liveness import Liveness, NotRecovered
 from labrys.checkers.verdict import Cause, Verdict
 
@@ -211,3 +214,19 @@ def test_a_removal_that_was_not_undone_excuses_only_the_removed_nodes(down, plan
     run = Played().op("write").fault("membership", ["n3"], 1, None, plan=plan)
     stuck = NotRecovered(dict.fromkeys(down, "no leader"), 35)
     assert judged(run, not_recovered=stuck).verdict is verdict
+
+
+@pytest.mark.parametrize(
+    ("mode", "starts", "verdict"),
+    [
+        ("error", 2, Verdict.UNKNOWN),
+        ("error", 3, Verdict.INVALID),
+        ("lost-flush", 3, Verdict.UNKNOWN),
+    ],
+)
+def test_disk_errors_are_no_excuse_after_a_restart_on_a_sound_disk(mode, starts, verdict):
+    observed = {"n2": {"failed": 1, "lives": [1, 2]}}
+    run = Played().fault("disk", ["n2"], 1, 2, plan={"mode": mode}, observed=observed)
+    evidence = Evidence(run.faults, logs={"n2": [STARTED] * starts})
+    checker = Liveness(NODES, Traffic(is_read), not_recovered=STUCK)
+    assert checker.check(History(()), evidence).verdict is verdict

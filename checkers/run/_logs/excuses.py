@@ -62,6 +62,8 @@ class Outage(NamedTuple):
     """For each node, the nodes of other roles that it may depend on."""
     last_write_ns: Mapping[str, int] = {}
     """For each node, when the last write that it acknowledged began."""
+    last_lives: Mapping[str, int] = {}
+    """For each node, the number of the last process that was started."""
 
 
 def for_outage(outage: Outage, faults: Sequence[FaultEvent]) -> list[str]:
@@ -88,7 +90,9 @@ def for_outage(outage: Outage, faults: Sequence[FaultEvent]) -> list[str]:
             for cause in causes
             if cause in excuses
             for reason in excuses[cause].for_staying_down(
-                outage.last_write_ns.get(cause if cause in peers else node, -1), outage.until_ns
+                outage.last_write_ns.get(cause if cause in peers else node, -1),
+                outage.last_lives.get(cause, 0),
+                outage.until_ns,
             )
         ]
         if not reasons:
@@ -192,17 +196,21 @@ class Excuses:
             for event, facts in self._bad_disks
         )
 
-    def for_staying_down(self, last_write_ns: int, until_ns: int) -> Iterator[str]:
+    def for_staying_down(self, last_write_ns: int, life: int, until_ns: int) -> Iterator[str]:
         """Yield why a correct database might still be unable to serve at `until_ns`.
 
-        A write that succeeded long enough after disk errors shows that it had got over them.
+        Disk errors excuse only the `life` that met them. A write that succeeded long enough after
+        them shows that it had got over them.
         """
         if damage := self.lost_data():
             yield damage
-        if any(last_write_ns <= self._limit_ns(repair) for repair in self._disk_errors()):
+        if any(
+            last_write_ns <= self._limit_ns(repair) and life <= facts.get("lives", [life])[-1]
+            for repair, facts in self._disk_errors()
+        ):
             yield (
-                f"the disk of {self._node} returned errors, after which a database may need manual "
-                "recovery"
+                f"the disk of {self._node} returned errors, after which a database may need a "
+                "restart (add the fault kill to test that)"
             )
         if any(
             last.kind == "disk" and last_write_ns <= self._lasts_until_ns(last)
@@ -219,7 +227,7 @@ class Excuses:
         """Return how the node lost data that it had flushed, which may matter at any later time."""
         if any(event.kind == "corrupt" for event, _ in self._bad_disks):
             return f"files of {self._node} were damaged"
-        if any(self._mode(repair) == _LOSES_DATA for repair in self._disk_errors()):
+        if any(self._mode(repair) == _LOSES_DATA for repair, _ in self._disk_errors()):
             return f"the disk of {self._node} returned errors and lost data"
         plans = (event.plan for event in self._events if event.kind == "power")
         if any(plan.get("unsynced") == "holes" or plan.get("lie") for plan in plans):
@@ -256,9 +264,9 @@ class Excuses:
         last = {event.id: event for event in events if event.id in failed}
         return [event for event in last.values() if self._mode(event) not in _WITHOUT_ERRORS]
 
-    def _disk_errors(self) -> list[FaultEvent]:
+    def _disk_errors(self) -> list[tuple[FaultEvent, Mapping[str, Any]]]:
         """Return the evidence of the disk faults that returned errors there."""
-        return [event for event, facts in self._seen("disk") if facts.get("failed")]
+        return [(event, facts) for event, facts in self._seen("disk") if facts.get("failed")]
 
     def _seen(self, kind: str) -> Iterator[tuple[FaultEvent, Mapping[str, Any]]]:
         """Yield the evidence of faults that took effect there."""
