@@ -7,7 +7,6 @@ labrys. See docs/pytest.md.
 import os
 import re
 import shlex
-import warnings
 from collections.abc import Generator, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NoReturn
@@ -147,22 +146,8 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
         raise
     if made is not None:
         judged = made.conclude()
-        _warn_of_loss(item, made)
         if not (made.failures and judged.verdict == "error"):  # the fixture reports those
             _conclude(item, judged)
-
-
-def _warn_of_loss(item: pytest.Item, cluster: "Cluster") -> None:
-    """Show an excused loss among the warnings. It is not raised, so `-W error` cannot fail it."""
-    from labrys.control.judging._rules.outage import LOST_AFTER_TEST
-
-    for result in cluster.run.stored_results().checkers.values():
-        if loss := result.data.get(LOST_AFTER_TEST):
-            warning = UserWarning(f"labrys: {result.hint}. {loss}")
-            line = (item.location[1] or 0) + 1
-            message = warnings.WarningMessage(warning, UserWarning, str(item.path), line)
-            facts = {"warning_message": message, "when": "runtest", "nodeid": item.nodeid}
-            item.ihook.pytest_warning_recorded.call_historic(kwargs={**facts, "location": None})
 
 
 def _conclude(item: pytest.Item, judged: "Run | Judged") -> None:

@@ -8,6 +8,7 @@ import msgspec
 from labrys.checkers import kinds
 from labrys.checkers._responses.checker import Responses
 from labrys.checkers._support.final_phases import FINAL_WRITES, REREADS
+from labrys.checkers.history import FOREVER, HEAL
 from labrys.checkers.op import Op
 from labrys.checkers.run import evidence as _evidence
 from labrys.checkers.run import liveness as _liveness
@@ -136,6 +137,23 @@ def hint_at_storage_faults(results: Results, facts: Facts) -> Results:
         return results
     hints = (found.hint, power_hint(facts.evidence.faults), damage_hint(facts.evidence.faults))
     hint = "; ".join(filter(None, hints)) or None
+    return results | {facts.main: msgspec.structs.replace(found, hint=hint)}
+
+
+def hint_at_cache(results: Results, facts: Facts) -> Results:
+    """Name the setting for a scripted test that has left it to labrys to restart its nodes."""
+    if not facts.is_scripted or facts.main is None:
+        return results
+    found, faults = results[facts.main], facts.evidence.faults
+    healed_ns = facts.overview.phases.began_ns.get(HEAL, FOREVER)
+    has_restarted = any(event.kind == "kill" and event.time >= healed_ns for event in faults)
+    is_loss = any(finding.kind in (kinds.LOST, kinds.MISSING) for finding in found.findings)
+    if found.hint or not (is_loss and has_restarted):
+        return results
+    hint = (
+        "labrys restarted the killed nodes after the test; if the system may then lose its data, "
+        'leave kill out of its survives_faults, as in survives_faults = ["pause"]'
+    )
     return results | {facts.main: msgspec.structs.replace(found, hint=hint)}
 
 

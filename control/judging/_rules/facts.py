@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 import msgspec
 
 from labrys.checkers._promises.promise import Promise
-from labrys.checkers.checker import Checker, DataChecker, Evidence
+from labrys.checkers.checker import Checker, Evidence
 from labrys.checkers.history import History
 from labrys.checkers.live._large.events import Events
 from labrys.checkers.op import Op
@@ -38,7 +38,6 @@ class Facts(msgspec.Struct, frozen=True):
     """The names of the checkers that judge the clients' data."""
     main: str | None = None
     """The name of the checker of the model; None for a scripted test that used no client."""
-    main_checker: DataChecker | None = None
     is_scripted: bool = False
     """Whether the code of a test chose the operations and the faults."""
     losses: Sequence[PowerLoss] = ()

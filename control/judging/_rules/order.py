@@ -16,7 +16,6 @@ from labrys.control.judging._rules import (
     causes,
     coverage,
     expiry,
-    outage,
     preload,
     regression,
     simulation,
@@ -50,7 +49,6 @@ def _add_time_of_loss(results: Results, facts: Facts) -> Results:
 
 VERDICT_RULES: Final[tuple[Rule, ...]] = (
     simulation.excuse_unknown_calls,  # liveness: invalid to unknown
-    outage.excuse_loss_after_test,  # the model's checker: invalid to valid or unknown
     preload.excuse_expiry,  # preload: invalid to valid or unknown
     expiry.excuse_expiry,  # checkers of the history: invalid or unknown to valid; may ask
     waits.accept_slow_recovery,  # evidence and stats: unknown to valid
@@ -74,6 +72,7 @@ EXPLANATIONS: Final[tuple[Rule, ...]] = (
     causes.hint_at_failed_operations,
     causes.hint_at_broken_invariant,
     causes.hint_at_storage_faults,
+    causes.hint_at_cache,
     unusual.hint_at_unusual_operations,
     waits.add_notes,
     expiry.add_ages,

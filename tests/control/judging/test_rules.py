@@ -16,7 +16,7 @@ from labrys.checkers import kinds
 from labrys.checkers._support.reads import is_of_run
 from labrys.checkers.by_key import LOST_AT
 from labrys.checkers.checker import Evidence, Limits
-from labrys.checkers.history import History
+from labrys.checkers.history import HEAL, PHASE, History
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.run._facts.losses import FileLoss, PowerLoss
 from labrys.checkers.run._logs.marks import TOO_EARLY
@@ -25,6 +25,7 @@ from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.run.measure import Measuring
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.judging import judge
+from labrys.control.judging._rules.causes import hint_at_cache
 from labrys.control.judging._rules.order import EXPLANATIONS
 from labrys.control.judging._rules.remarks import LOG, Awaited, Ending, Remark, Wait
 from labrys.control.spec.spec import resolve
@@ -76,6 +77,11 @@ def test_an_explanation_never_changes_a_verdict(explain):
     aged = Mock(is_stated=False, overlaps_age=lambda *_: True, between_ns=lambda *_: 3600e9)
     evidence = Evidence(run.faults, logs=logs)
     facts = facts_of(SPEC, history_of(run), evidence, main="main", losses=losses, lifetimes=aged)
+    if explain is hint_at_cache:
+        run.fault("kill", ["n1"], 1, 2).ops.append(
+            Op(OpType.INFO, NEMESIS, PHASE, value=HEAL, time=10**9)
+        )
+        facts = facts_of(SPEC, history_of(run), Evidence(run.faults), main="main", is_scripted=True)
 
     def not_valid(results):
         return {name: its.verdict for name, its in results.items() if its.verdict != "valid"}
