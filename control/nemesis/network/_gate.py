@@ -17,9 +17,11 @@ JSON list. Each line of its standard output is a list of these events:
     ["delayed", ADDRESS, SECONDS]          a delayed packet has left after this time
     ["ended", FACTS]                       the last one, with what the gate has measured
 
-When its input ends, it lets everything pass and exits. If it dies, `--queue-bypass` does that.
+When its input ends, it lets everything pass and exits. If it dies, `--queue-bypass` does that. So
+does the kernel if the gate falls behind, and then the gate exits with an error.
 """
 
+import errno
 import json
 import math
 import os
@@ -236,7 +238,12 @@ def main(queue: str) -> None:
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as disks:
         disks.bind(ADDRESS)
         disks.listen()
-        Gate(_Queue(int(queue), _HEADERS_BYTES)).serve(disks)
+        try:
+            Gate(_Queue(int(queue), _HEADERS_BYTES, is_strict=True)).serve(disks)
+        except OSError as error:
+            if error.errno != errno.ENOBUFS:
+                raise
+            sys.exit("it fell behind and let packets through; lower the load on this machine")
 
 
 if __name__ == "__main__":

@@ -48,9 +48,12 @@ _BUFFER_S = 1.0
 class _Queue:
     """One queue of this network namespace."""
 
-    def __init__(self, number: int, copied_bytes: int, *, splits: bool = False) -> None:
+    def __init__(
+        self, number: int, copied_bytes: int, *, splits: bool = False, is_strict: bool = False
+    ) -> None:
         """Receive the first `copied_bytes` of each packet. If it `splits`, the kernel cuts large
-        TCP segments into packets, as on a real link.
+        TCP segments into packets, as on a real link. Packets that find the buffer full pass
+        unseen; if it `is_strict`, `packets` then raises an OSError with ENOBUFS.
 
         Raises OSError if the kernel has no such queue, or another process uses it.
         """
@@ -61,7 +64,7 @@ class _Queue:
             self._socket.setsockopt(socket.SOL_SOCKET, _SO_RCVBUFFORCE, _BUFFER_BYTES)
         except PermissionError:  # in a user namespace
             self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _BUFFER_BYTES)
-        self._socket.setsockopt(_SOL_NETLINK, _NO_ENOBUFS, 1)
+        self._socket.setsockopt(_SOL_NETLINK, _NO_ENOBUFS, not is_strict)
         copied = struct.pack(">IB", copied_bytes, _COPY_PACKET if copied_bytes else _COPY_META)
         mask = struct.pack(">I", _FAIL_OPEN | _GSO)
         flags = struct.pack(">I", _FAIL_OPEN) if splits else mask

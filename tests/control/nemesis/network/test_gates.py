@@ -76,3 +76,33 @@ receiver.close()
 gates.end()
 '''
     run_inside(tmp_path, BENCH + code)
+
+
+def test_a_gate_that_has_let_packets_through_has_failed(tmp_path):
+    code = '''
+FLOOD = f"""
+import os, signal, socket, struct
+disk = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+disk.connect(chr(0) + "labrys-gate")
+gate, _, _ = struct.unpack("3i", disk.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
+assert gate > 0
+os.kill(gate, signal.SIGSTOP)
+own = socket.socket(type=socket.SOCK_DGRAM)
+own.setblocking(False)
+sent = 0
+while sent < 60_000:
+    try:
+        sent += own.sendto(b"x", ("{env.address('n1')}", 999))
+    except BlockingIOError:  # Packets that wait count against their socket.
+        own = socket.socket(type=socket.SOCK_DGRAM)
+        own.setblocking(False)
+os.kill(gate, signal.SIGCONT)
+"""
+env.upload("n2", {"flood.py": FLOOD.encode()})
+done = env.run("n2", f"{sys.executable} {env.home('n2')}/flood.py")
+assert done.code == 0, done
+eventually(lambda: gates.failure, "the gate has failed")
+assert gates.failure.startswith("n2:") and "let packets through" in gates.failure, gates.failure
+gates.end()
+'''
+    run_inside(tmp_path, BENCH + code)
