@@ -37,7 +37,7 @@ def hint_at_unusual_operations(results: Results, facts: Facts) -> Results:
     hinted = {}
     if _has_crashed_in_trial(results, facts):
         advice = (
-            "labrys had just tried long and non-ASCII strings; to test without them, add "
+            "labrys first tries long and non-ASCII strings; to test without them, add "
             "--option texts=false"
         )
         hinted[LogPatterns.name] = _with_advice(results[LogPatterns.name], advice)
