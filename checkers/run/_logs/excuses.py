@@ -13,15 +13,20 @@ lost. The fault is then *unconfirmed*: a crash in its time is neither a finding 
 
 import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from signal import SIGKILL
 from typing import Any, Final, NamedTuple
 
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import FOREVER
 from labrys.checkers.run._logs.dating import Written
-from labrys.checkers.run._logs.marks import OOM, OWN_FAULT, STOPPING, TIME_SKIP, End
+from labrys.checkers.run._logs.last_words import ABORTS
+from labrys.checkers.run._logs.lives import Life
+from labrys.checkers.run._logs.marks import OOM, OWN_FAULT, SET_UP, STOPPING, TIME_SKIP, End
+from labrys.checkers.run._logs.tally import STOPS, is_always_bug
 
 AFTER_REPAIR_NS: Final = 10 * 10**9
 """How long a process may still be affected after its disk is repaired or its clock catches up."""
+_IN_SET_UP: Final = "the cluster had not yet become healthy"
 _WITHOUT_ERRORS: Final = frozenset({"slow", "hang"})
 _LOSES_DATA: Final = "lost-flush"
 _MAY_EXCUSE: Final = ("disk", "corrupt", "oom")
@@ -57,6 +62,8 @@ class Outage(NamedTuple):
     """For each node, the nodes of other roles that it may depend on."""
     last_write_ns: Mapping[str, int] = {}
     """For each node, when the last write that it acknowledged began."""
+    last_lives: Mapping[str, int] = {}
+    """For each node, the number of the last process that was started."""
 
 
 def for_outage(outage: Outage, faults: Sequence[FaultEvent]) -> list[str]:
@@ -83,7 +90,9 @@ def for_outage(outage: Outage, faults: Sequence[FaultEvent]) -> list[str]:
             for cause in causes
             if cause in excuses
             for reason in excuses[cause].for_staying_down(
-                outage.last_write_ns.get(cause if cause in peers else node, -1), outage.until_ns
+                outage.last_write_ns.get(cause if cause in peers else node, -1),
+                outage.last_lives.get(cause, 0),
+                outage.until_ns,
             )
         ]
         if not reasons:
@@ -113,6 +122,30 @@ class Excuses:
         known = {event.id for event, _ in self._bad_disks}
         failed = (event for event in self._events if event.kind == "corrupt" and event.error)
         self._bad_disks += [(event, {}) for event in failed if event.id not in known]
+
+    def for_end(self, life: Life, *, has_served: bool) -> str | None:
+        """Return how the set-up or a fault explains the end of a process, if one of them does."""
+        end = life.end
+        if end is None or is_always_bug(life):
+            return None
+        if SET_UP in end.during:
+            return _IN_SET_UP
+        # Many correct programs exit with 1 or with a stack trace, but none aborts or panics.
+        if STOPPING in end.during and end.signal not in ABORTS and not life.reports:
+            return f"a graceful stop ended it with {end.how}"
+        if TIME_SKIP in end.during and not (life.reports or life.fatal):
+            return "skipped time may have looked like a stall to its watchdog"
+        had_oom_kills = any(facts.get("oom_kills") for _, facts in self._seen("oom"))
+        if OOM in end.during and (end.signal is SIGKILL or had_oom_kills):
+            return "the oom fault made it run out of memory"
+        own = [what.partition(":")[2] for what in end.during if what.startswith(OWN_FAULT)]
+        if own and (end.code == 0 or end.signal in STOPS):
+            return f"the fault {own[0]} stopped it"
+        if end.life is None and life.fatal is None and not life.reports:  # an earlier release
+            if kind := next((e.kind for e in self._events if e.kind not in _END_NO_PROCESS), None):
+                return f"the fault {kind} may have ended it"
+            return None if has_served else _IN_SET_UP
+        return None
 
     def bad_disk(self, life: int, age_ms: int | None, reports: Sequence[Written]) -> str | None:
         """Return what was wrong with the disk of this life at that age, or at any if it is None.
@@ -163,17 +196,21 @@ class Excuses:
             for event, facts in self._bad_disks
         )
 
-    def for_staying_down(self, last_write_ns: int, until_ns: int) -> Iterator[str]:
+    def for_staying_down(self, last_write_ns: int, life: int, until_ns: int) -> Iterator[str]:
         """Yield why a correct database might still be unable to serve at `until_ns`.
 
-        A write that succeeded long enough after disk errors shows that it had got over them.
+        Disk errors excuse only the `life` that met them. A write that succeeded long enough after
+        them shows that it had got over them.
         """
         if damage := self.lost_data():
             yield damage
-        if any(last_write_ns <= self._limit_ns(repair) for repair in self._disk_errors()):
+        if any(
+            last_write_ns <= self._limit_ns(repair) and life <= facts.get("lives", [life])[-1]
+            for repair, facts in self._disk_errors()
+        ):
             yield (
-                f"the disk of {self._node} returned errors, after which a database may need manual "
-                "recovery"
+                f"the disk of {self._node} returned errors, after which a database may need a "
+                "restart (add the fault kill to test that)"
             )
         if any(
             last.kind == "disk" and last_write_ns <= self._lasts_until_ns(last)
@@ -190,7 +227,7 @@ class Excuses:
         """Return how the node lost data that it had flushed, which may matter at any later time."""
         if any(event.kind == "corrupt" for event, _ in self._bad_disks):
             return f"files of {self._node} were damaged"
-        if any(self._mode(repair) == _LOSES_DATA for repair in self._disk_errors()):
+        if any(self._mode(repair) == _LOSES_DATA for repair, _ in self._disk_errors()):
             return f"the disk of {self._node} returned errors and lost data"
         plans = (event.plan for event in self._events if event.kind == "power")
         if any(plan.get("unsynced") == "holes" or plan.get("lie") for plan in plans):
@@ -213,14 +250,6 @@ class Excuses:
                 latest_ns = max(latest_ns, event.time + abs(jump_ms) * 10**6 + AFTER_REPAIR_NS)
         return latest_ns
 
-    def had_oom_kills(self) -> bool:
-        """Whether the kernel killed a process there."""
-        return any(facts.get("oom_kills") for _, facts in self._seen("oom"))
-
-    def ending_kind(self) -> str | None:
-        """Return a kind of fault there whose ends earlier releases marked as a process's own."""
-        return next((e.kind for e in self._events if e.kind not in _END_NO_PROCESS), None)
-
     def _was_aimed(self, event: FaultEvent) -> bool:
         return self._node in self._plans.get(event.id, event).targets
 
@@ -235,9 +264,9 @@ class Excuses:
         last = {event.id: event for event in events if event.id in failed}
         return [event for event in last.values() if self._mode(event) not in _WITHOUT_ERRORS]
 
-    def _disk_errors(self) -> list[FaultEvent]:
+    def _disk_errors(self) -> list[tuple[FaultEvent, Mapping[str, Any]]]:
         """Return the evidence of the disk faults that returned errors there."""
-        return [event for event, facts in self._seen("disk") if facts.get("failed")]
+        return [(event, facts) for event, facts in self._seen("disk") if facts.get("failed")]
 
     def _seen(self, kind: str) -> Iterator[tuple[FaultEvent, Mapping[str, Any]]]:
         """Yield the evidence of faults that took effect there."""
