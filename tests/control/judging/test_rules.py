@@ -15,7 +15,7 @@ from labrys.checkers import kinds
 from labrys.checkers._support.reads import is_of_run
 from labrys.checkers.by_key import LOST_AT
 from labrys.checkers.checker import Evidence, Limits
-from labrys.checkers.history import History
+from labrys.checkers.history import HEAL, PHASE, History
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.run._facts.losses import FileLoss, PowerLoss
 from labrys.checkers.run._logs.marks import TOO_EARLY
@@ -24,6 +24,7 @@ from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.run.measure import Measuring
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.judging import judge
+from labrys.control.judging._rules.causes import hint_at_cache
 from labrys.control.judging._rules.order import EXPLANATIONS
 from labrys.control.judging._rules.remarks import LOG, Awaited, Ending, Remark, Wait
 from labrys.control.spec.spec import resolve
@@ -74,6 +75,11 @@ def test_an_explanation_never_changes_a_verdict(explain):
     losses = [PowerLoss(1, "n1", 1, (FileLoss("data/log", "gone"),))]
     evidence = Evidence(run.faults, logs=logs)
     facts = facts_of(SPEC, history_of(run), evidence, main="main", losses=losses)
+    if explain is hint_at_cache:
+        run.fault("kill", ["n1"], 1, 2).ops.append(
+            Op(OpType.INFO, NEMESIS, PHASE, value=HEAL, time=10**9)
+        )
+        facts = facts_of(SPEC, history_of(run), Evidence(run.faults), main="main", is_scripted=True)
 
     def not_valid(results):
         return {name: its.verdict for name, its in results.items() if its.verdict != "valid"}
