@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import math
 import socket
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -24,6 +25,7 @@ class LsmStore(ProcessSystem):
     """One process of server.py."""
 
     offers = frozenset({"get", "put", "delete", "cas", "append", "add"})
+    keeps_data_s = math.inf
     only_nodes = 1
     option_defaults: ClassVar = {"flaw": None}
 

@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import math
 import socket
 import time
 import uuid
@@ -29,6 +30,7 @@ class RaftStore(ProcessSystem):
     """One process of server.py on each node. Only the leader serves."""
 
     offers = frozenset({"get", "put", "cas", "append", "add"})
+    keeps_data_s = math.inf
     followers_refuse = True
     option_defaults: ClassVar = {"flaw": None}
 

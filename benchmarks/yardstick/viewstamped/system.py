@@ -5,6 +5,7 @@ labrys hunt --system benchmarks/yardstick/viewstamped/system.py --system-option 
 
 import hashlib
 import json
+import math
 import os
 import shutil
 import socket
@@ -39,6 +40,7 @@ class Viewstamped(ProcessSystem):
     """One replica on each node."""
 
     offers = frozenset({"get", "put", "cas", "append", "add", "txn", "session"})
+    keeps_data_s = math.inf
     followers_refuse = True
     option_defaults: ClassVar = {"flaw": None}
 

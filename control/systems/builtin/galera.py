@@ -68,9 +68,12 @@ class Galera(AsInstalled, HasLimits):
 
     @classmethod
     def transaction_level(cls, options: Mapping[str, Option]) -> str | None:
-        """Return what Galera's manual promises: at most snapshot isolation between servers."""
-        is_weak = options["isolation"] == "read-committed"
-        return "read-committed" if is_weak else "snapshot-isolation"
+        """Return what Galera's manual promises.
+
+        Between servers, the first committer wins. On one server, InnoDB's own level applies, which
+        loses updates below serializable.
+        """
+        return "snapshot-isolation" if options["isolation"] == "serializable" else "read-committed"
 
     @classmethod
     def check_options(cls, options: Mapping[str, Option]) -> None:

@@ -49,8 +49,11 @@ def test_transactions_are_checked_at_the_level_that_the_system_promises(given, l
         ({"system": "raftkv"}, "strict-serializable"),
         ({"system": "dqlite"}, "serializable"),
         ({"system": "dqlite", "workload_options": {"level": "causal"}}, "causal"),
-        ({"system": "galera"}, "snapshot-isolation"),
-        ({"system": "galera", "system_options": {"isolation": "read-committed"}}, "read-committed"),
+        ({"system": "galera"}, "read-committed"),
+        (
+            {"system": "galera", "system_options": {"isolation": "serializable"}},
+            "snapshot-isolation",
+        ),
     ],
 )
 @pytest.mark.parametrize("workload", ["list-append", "rw-register"])
