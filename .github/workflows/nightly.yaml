@@ -99,8 +99,7 @@ jobs:
         if: always()
         uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
-          name: runs
-          overwrite: true
+          name: runs-${{ github.run_attempt }}
           path: runs.tar.gz
 
   tests:

@@ -52,8 +52,8 @@ class Onset(NamedTuple):
     state: State
     since: str
     last_good: LastGood | None
-    is_reported: bool = False
-    """Whether a night has written its bug report."""
+    report: str | None = None
+    """Where its bug report is, if a night has written one."""
 
 
 class _Look(NamedTuple):
@@ -163,13 +163,13 @@ class Course:
             onset = self._after_gap(look)
         is_origin = self._origin in (None, onset)
         if record.since is not None:  # That night knew nights that are forgotten by now.
-            onset = Onset(State.ONGOING, record.since, record.last_good, onset.is_reported)
+            onset = Onset(State.ONGOING, record.since, record.last_good, onset.report)
         elif record.last_good is not None:
             onset = onset._replace(last_good=record.last_good)
         if look.night.has_ended:  # Nobody reads the summary of a night that was killed.
             onset = onset._replace(state=State.ONGOING)
-        if any(each.bug_report or each.was_reported for each in look.records):
-            onset = onset._replace(is_reported=True)
+        reports = (_report_of(each, look.night) for each in look.records)
+        onset = onset._replace(report=onset.report or next(filter(None, reports), None))
         if is_origin:
             self._origin = onset
         self.onset, self._past, self._gap = onset, [*self._past, *self._gap, look], []
@@ -239,6 +239,15 @@ def is_same_bug(old: _EarlierBug, bug: _EarlierBug) -> bool:
     """Whether two nights have found the same bug, as far as its names can tell."""
     return (old.verdict, old.system) == (bug.verdict, bug.system) and (
         _is_one_of(old.name, bug.names) or any(_is_one_of(name, [bug.name]) for name in old.names)
+    )
+
+
+def _report_of(bug: _EarlierBug, night: _EarlierNight) -> str | None:
+    if bug.bug_report:
+        job = f" ({night.attempt})" if night.attempt else ""
+        return f"{bug.bug_report.removeprefix('../../../')} in the runs of {night.day}{job}"
+    return bug.earlier_report or (
+        f"in the runs of {bug.since or night.day}" if bug.was_reported else None
     )
 
 

@@ -18,8 +18,10 @@ class Line(NamedTuple):
 
 def news(summary: Summary, bugs: Sequence[Bug] = ()) -> list[Line]:
     """Return a line for each of these bugs, and for all else that needs attention."""
+    aside = f"this night {summary.set_aside}, so it changes no bug's state"
     return [
-        *(_of_bug(bug) for bug in bugs if bug.course is not None),
+        *([Line("note", aside)] if summary.set_aside else []),
+        *(_of_bug(bug) for bug in bugs if bug.course is not None or summary.set_aside),
         *(Line(*remark) for remark in summary._figure_remarks),
         *(Line(each.state.word, each.told) for each in absent_bugs_of(summary)),
         *(Line("note", line) for line in known_bug_notes(summary)),

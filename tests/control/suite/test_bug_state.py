@@ -9,6 +9,7 @@ from tests.control.suite.suite_summaries import result, summary
 from tests.control.suite.test_suite_bugs import LOST, invalid, night
 
 from labrys.checkers.verdict import Verdict
+from labrys.control.spec._project.git import call
 from labrys.control.suite._bugs import absent_bugs_of, bugs_of
 from labrys.control.suite._hunting import last_failures
 from labrys.control.suite._known import known_bug_notes
@@ -75,6 +76,104 @@ def test_the_states_of_a_bug_and_what_its_last_night_gives(
     assert (bug.last_good.span, bool(bug.bug_report)) == (span, has_report)
 
 
+def nights_at(home, *nights):
+    """Return the summaries of nights, each with its runs, the time of its commit, and fields."""
+    made = []
+    for day, (word, time, fields) in enumerate(nights, start=1):
+        (folder := home / f"{day:03}Z-1").mkdir()
+        runs = [RUNS[letter] for letter in word]
+        runs = [msgspec.structs.replace(run, bug_reports={LOST: f"report{day}"}) for run in runs]
+        usual = {"seed": day, "commit": f"c{time}", "committed_s": time, "branch": "main"}
+        made.append(with_changes(summary(*runs, started_at=f"{day:03}T", **usual | fields), folder))
+        write_summary(made[-1], folder)
+    return made
+
+
+def attempt(number, **more):
+    return {"seed": 2, "ci_run": "7", "attempt": f"attempt {number}", **more}
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("extra", "its_state"),
+    [
+        (("FF", 20, attempt(2)), "ongoing"),
+        (("FF", 25, {}), "ongoing"),
+        (("FF", 20, {"committed_s": None}), "ongoing"),
+        (("FF", 15, {}), "-"),
+        (("FF", 35, {"branch": "topic"}), "-"),
+    ],
+    ids=["again", "older", "older without a date", "before the bug", "another branch"],
+)
+def test_only_the_newest_commit_of_a_branch_changes_a_state(tmp_path, extra, its_state):
+    before = ("..", 10, {}), ("FF", 20, attempt(1)), (".", 30, {})
+    nights = nights_at(tmp_path, *before, extra, ("....", 40, {}), ("FF", 50, {}))
+    assert [*map(state, nights)] == ["-", "new", "not-seen", its_state, "gone", "back"]
+    (bug,) = bugs_of(nights[3])
+    assert (bug.last_good and bug.last_good.span) == ("c10..c20" if bug.state else None)
+    assert ("changes no bug's state" in markdown(nights[3])) == ("branch" not in extra[2])
+
+
+@pytest.mark.integration
+def test_another_attempt_that_misses_a_bug_does_not_end_it(tmp_path):
+    twice = ("FF", 2, attempt(1)), ("......", 2, attempt(2))
+    nights = nights_at(tmp_path, (".", 1, {}), *twice, ("F", 3, {}))
+    assert [*map(state, nights)] == ["-", "new", "-", "ongoing"]
+    assert (
+        "Its bug report is report2 in the runs of 002 (attempt 1)" in bugs_of(nights[3])[0].remarks
+    )
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("first", [("?", 2, attempt(1)), (".", 2, attempt(1, interrupted=True))])
+def test_another_attempt_counts_if_the_first_had_no_result(tmp_path, first):
+    nights = nights_at(tmp_path, (".", 1, {}), first, ("F", 2, attempt(2)), ("F", 3, {}))
+    assert [state(made) for made in nights[2:]] == ["new", "ongoing"]
+
+
+@pytest.mark.integration
+def test_a_branch_continues_the_nights_that_name_none(tmp_path):
+    old = {"branch": None, "committed_s": None}
+    nights = nights_at(tmp_path, (".", 1, old), ("F", 2, old), ("F", 3, {}))
+    assert state(nights[-1]) == "ongoing"
+
+
+@pytest.mark.integration
+def test_git_orders_the_commits_that_it_has_whatever_their_dates(tmp_path):
+    def commit():
+        user = "-c", "user.name=dev", "-c", "user.email=dev@example.com"
+        call(tmp_path, *user, "commit", "--allow-empty", "--no-gpg-sign", "-m", "change")
+        return {"commit": call(tmp_path, "rev-parse", "HEAD").strip(), "repository": str(tmp_path)}
+
+    call(tmp_path, "init")
+    first, second, third = commit(), commit(), commit()
+    nights = nights_at(tmp_path, (".", 2, second), (".", 3, first), (".", 1, third))
+    assert [bool(made.set_aside) for made in nights] == [False, True, False]
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    "names",
+    [
+        ("GITHUB_REF_NAME", "GITHUB_RUN_ID", "GITHUB_RUN_ATTEMPT"),
+        ("CI_COMMIT_REF_NAME", "CI_PIPELINE_ID", "CI_JOB_URL"),
+    ],
+    ids=["github", "gitlab"],
+)
+def test_each_attempt_of_a_job_has_the_bug_report(tmp_path, monkeypatch, names):
+    monkeypatch.chdir(tmp_path)
+    for name in ("GITHUB_REF_NAME", "GITHUB_RUN_ID"):
+        monkeypatch.delenv(name, raising=False)
+    test = "name: a, seed: 1, rate: 150, time_limit: 1, workload_options: {consistency: stale}"
+    suite = Suite(tmp_path, f"{SHORT}include: [{{{test}}}]")
+    for number in "12":
+        job = dict(zip(names, ("main", "7", number), strict=True))
+        assert suite.run("--seed", "7", "--shrink", "1s", **job).returncode == 1
+        night = suite.summary()
+        assert (night["branch"], bool(night["set_aside"])) == ("main", number == "2")
+        assert night["bugs"][0]["bug_report"]
+
+
 def test_a_bug_that_comes_and_goes_at_one_commit_was_never_away(tmp_path):
     states = {state(made) for made in play(tmp_path, "F . . F . F", commit="c1")}
     assert states == {"-", "not-seen", "ongoing"}
@@ -115,7 +214,7 @@ def test_an_entry_without_limits_gets_a_narrower_one():
 
 def test_a_killed_night_does_not_hide_the_seeds_that_failed_before_it(tmp_path):
     assert len([*play(tmp_path, "FF F -!")]) == 3
-    assert len(last_failures(tmp_path / "004Z-1", 4, {})) == 1
+    assert len(last_failures(tmp_path / "004Z-1", 4, {}, None)) == 1
 
 
 def test_the_summary_begins_with_what_has_happened_to_each_bug(tmp_path):
