@@ -22,6 +22,8 @@ _EVENT_WORDS: Final = {
 }
 _WAY_THERE: Final = {"file": re.compile(r", after .*"), "stall": re.compile(r"( at)?( 0x\w+)+")}
 """What tells the places of an event apart, and is too long for a sentence."""
+REFUSED: Final = "refused"
+"""In `observed`: why the store did not make the change that a fault asked for."""
 
 
 class FaultStage(StrEnum):

@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
-from labrys.checkers.fault import FaultEvent, FaultStage
+from labrys.checkers.fault import REFUSED, FaultEvent, FaultStage
 from labrys.checkers.history import History
 from labrys.checkers.run.errors import _is_mistake
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
@@ -40,9 +40,15 @@ class FaultCoverage:
             counts["bit"] += stage is FaultStage.EVIDENCE and has_hit
             counts["failed"] += stage is FaultStage.FAILED
         errors = {event.kind: event.error for event in evidence.faults if event.error}
+        refusals = {
+            event.kind: f"the store refused it: {event.observed[REFUSED]}"
+            for event in evidence.faults
+            if REFUSED in event.observed and not kinds[event.kind]["bit"]
+        }
+        reasons = {kind: refusals.get(kind) or aims.why_not(kind) for kind in kinds}
         missing = tuple(
             Finding(
-                f"{kind}: {aims.why_not(kind) or _why_not(kinds[kind], kind in idle.values())}"
+                f"{kind}: {reasons[kind] or _why_not(kinds[kind], kind in idle.values())}"
                 + (f"; last error: {errors[kind]}" if kind in errors else ""),
                 data={"kind": kind, **kinds[kind]},
                 kind="no-effect",
@@ -54,10 +60,11 @@ class FaultCoverage:
         if missing or aims.is_blind:
             names = ", ".join(str(finding.data["kind"]) for finding in missing)
             longer = "raise --time-limit or lower --fault-interval; faults.jsonl has the details"
+            refused = f"remove the cause of the refusal, or leave out {', '.join(refusals)}"
             return CheckResult(
                 Verdict.UNKNOWN,
                 f"inconclusive: {names or 'faults aimed at the leader'} never took effect",
-                hint=aims.hint() or longer,
+                hint=aims.hint() or (refused if refusals else longer),
                 findings=missing,
                 data=data,
                 saw_too_little=True,

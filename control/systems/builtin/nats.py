@@ -33,6 +33,8 @@ _STATUS_TIMEOUT_S: Final = 0.5
 _POLL_S: Final = 0.2
 _IN_USE: Final = 10058
 """The error code for a stream that exists with other settings."""
+_NO_SPARE: Final = 10075
+"""The error code for a replica that no other server can take. Only the log explains it."""
 
 
 class Nats(ProcessSystem):
@@ -168,7 +170,7 @@ jetstream {{ store_dir: "{self.data_dir(node)}", sync_interval: "{self.options["
                 else:
                     return members
             if self.monotonic_s() >= deadline:
-                raise ClusterError(f"the replicas did not change: {said.get('error', 'timeout')}")
+                raise ClusterError(f"the replicas did not change: {_reason(said)}")
             self.sleep(_POLL_S)
 
     def make_newcomer(self, node: str) -> None:
@@ -202,6 +204,16 @@ jetstream {{ store_dir: "{self.data_dir(node)}", sync_interval: "{self.options["
                 return client._administer(request, body)
         except (UnavailableError, IndefiniteError) as error:
             return {"error": str(error)}
+
+
+def _reason(answer: Mapping[str, Any]) -> str:
+    error = answer.get("error", "timeout")
+    if not isinstance(error, dict):
+        return str(error)
+    meaning = ", because no spare server can take the replica" * (
+        error.get("err_code") == _NO_SPARE
+    )
+    return f"{error.get('description')}{meaning}"
 
 
 def _installed(version: str) -> Path | None:

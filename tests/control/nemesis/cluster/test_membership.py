@@ -2,12 +2,13 @@
 
 from collections.abc import Sequence
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from tests.control.nemesis.nemesis_fakes import FIVE, FakeEnvironment, FakeSystem
 
 from labrys.control.environments.process import State
-from labrys.control.errors import UsageError
+from labrys.control.errors import ClusterError, UsageError
 from labrys.control.nemesis.cluster.membership import MODES, TARGETS, Membership, MembershipOptions
 from labrys.control.nemesis.nemesis import parse_faults
 from labrys.control.nemesis.package import Planned
@@ -46,6 +47,15 @@ def test_plans_come_from_the_seed_and_name_every_mode_and_target_in_turn() -> No
     assert {plan["targets"] for plan in removals} == {*TARGETS}
     assert {plan["mode"] for plan in plans(made(FakeSystem()), len(MODES))} == {*MODES}
     assert plans(made(FakeSystem()), 20) == plans(made(FakeSystem()), 20)
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_a_refused_change_keeps_its_reason(mode: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    system = Elections()
+    monkeypatch.setattr(system, "change_members", Mock(side_effect=ClusterError("no spare")))
+    fault = made(system, modes=(mode,))
+    outcome = fault.apply(fault.settle(fault.plan(0, "seed")))
+    assert (outcome.bit, outcome.observed["refused"]) == (False, "no spare")
 
 
 def test_the_cluster_shrinks_step_by_step_and_grows_again() -> None:

@@ -410,6 +410,7 @@ def test_leader_that_does_not_hand_over_was_not_hurt_and_nothing_went_wrong() ->
     outcome = fault.apply(planned)
     assert (outcome.bit, outcome.errors) == (False, {})
     assert outcome.done[planned.targets[0]].startswith("did not become leader: ")
+    assert outcome.done[planned.targets[0]].endswith(outcome.observed["refused"])
     system.leading = ()
     assert fault.apply(fault.settle(fault.plan(0, "seed"))).bit is False
 

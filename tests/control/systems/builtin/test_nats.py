@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from tests.control.nemesis.nemesis_fakes import FakeEnvironment
 
-from labrys.control.errors import UsageError
+from labrys.control.errors import ClusterError, UsageError
 from labrys.control.systems.builtin.nats import Nats
 from labrys.control.systems.builtin.nats_client import STREAM, NatsClient
 from labrys.control.systems.process_system import Access
@@ -243,3 +243,13 @@ def test_empty_answer_means_that_nothing_is_left(
         with pytest.raises(DefiniteError, match=code):
             client.poll("k", "g")
     client.close()
+
+
+def test_a_replica_that_cannot_move_is_refused_with_the_reason(monkeypatch):
+    nats = Nats(FakeEnvironment())
+    leader, *others = nats.nodes
+    group = {"leader": leader, "replicas": [{"name": name} for name in others]}
+    answer = {"cluster": group, "error": {"err_code": 10075, "description": "peer remap failed"}}
+    monkeypatch.setattr(nats, "_administer", lambda *request: answer)
+    with pytest.raises(ClusterError, match="peer remap failed, because no spare server"):
+        nats.change_members(0, remove=[leader])
