@@ -279,6 +279,12 @@ class _Kept:
                 "the service was still catching up; lower --rate, or raise healthy_within_s",
             )
         for method in self._promise.of_kind(*CHECKS) if self._has_final_phase else ():
+            if (
+                method.kind is Kind.EVENTUALLY
+                and not method.has_key
+                and any(self._checked.values())
+            ):
+                continue  # It precedes the other checks, so only a run that is older lacks it.
             keys = [key for key in self._acknowledged if key is not None] if method.has_key else []
             for key in keys if method.has_key else [None]:
                 if key not in self._checked[method.name] and not method.sources:

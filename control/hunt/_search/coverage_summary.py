@@ -3,7 +3,6 @@
 from collections.abc import Iterator, Mapping
 from typing import Final, NamedTuple
 
-from labrys.checkers._promises.promise import Kind
 from labrys.checkers.text import counted
 from labrys.control.hunt._search.covered import Covered, pair_name
 from labrys.control.hunt._search.file_operations import FileOperations
@@ -96,7 +95,7 @@ def _activity_gaps(covered: Covered, subject: Subject) -> Iterator[Gap]:
     sees_peers_files = (Has.STEPS | Has.WATCHED_DISK) in subject.has
     took_place = {
         events.FIRST_START: faults and subject.can_crash_first_start,
-        events.JOB: faults and promise is not None and promise.of_kind(Kind.EVENTUALLY),
+        events.JOB: faults and promise is not None and promise.has_jobs,
         events.RECOVERY: faults.keys() & {"kill", "power", RESTART},
         events.CATCH_UP: "moves" in covered.strategies and sees_peers_files,
         events.STOP: RESTART in faults,

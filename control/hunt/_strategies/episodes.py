@@ -8,7 +8,6 @@ import math
 from collections.abc import Callable, Collection, Mapping
 from typing import Final, NamedTuple
 
-from labrys.checkers._promises.promise import Kind
 from labrys.control.disks import fuse
 from labrys.control.hunt._strategies.draw import NOT_TO_CLIENTS, WORKLOAD_OPTIONS, Draw, Fields
 from labrys.control.hunt._strategies.subject import AGE, Has, Subject
@@ -118,7 +117,7 @@ class Purpose(NamedTuple):
     def _sizes(self, seed: Draw, rounds: int) -> Fields:
         spec, subject = seed.spec, seed.subject
         promise = subject.scenario.declared.promise
-        is_costly = len(spec.roles) > 1 or (promise and promise.of_kind(Kind.EVENTUALLY))
+        is_costly = len(spec.roles) > 1 or (promise and promise.has_jobs)
         is_steady = not subject.flags.isdisjoint(("time_limit", "progress_within"))
         can_overload = self.overloads and not is_steady and "availability" not in subject.flags
         drawn: Fields = {

@@ -55,6 +55,15 @@ class JsonStream:
                 problem = f"a line of the stream is not JSON ({error}): {line[:200]!r}"
                 raise IndefiniteError(_BAD_ANSWER, problem) from error
 
+    def _probe(self) -> None:
+        """Let the kernel find out whether the server still has this connection.
+
+        A fault may have dropped the packet that ended it. If so, `next` soon raises an error.
+        """
+        with self._closed_by_errors():
+            self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, 1)
+            self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+
     def close(self) -> None:
         """Disconnect."""
         self._socket.close()

@@ -6,15 +6,15 @@ is asserted here and in `watch`: that revisions grow, and which of them may have
 
 import random
 import time
-from collections.abc import Mapping
-from contextlib import closing
+from collections.abc import Iterator, Mapping
+from contextlib import closing, contextmanager
 from itertools import groupby
 from operator import itemgetter
 from typing import Any, Final
 
 from labrys.control.systems.builtin._etcd.gateway import COMPACTED, Gateway, decoded, encoded
-from labrys.control.systems.builtin._etcd.watch import Watch
-from labrys.workloads._promises.marks import invariant, operation, query
+from labrys.control.systems.builtin._etcd.watch import Watch, pair_of
+from labrys.workloads._promises.marks import eventually, invariant, operation, query
 from labrys.workloads._promises.values import result_of, unique
 from labrys.workloads.client import DefiniteError, IndefiniteError
 
@@ -52,7 +52,9 @@ class Revisions(Gateway):
         else:
             keys = _keys(key, None if action == "clear" else name)
             revision, done = self.linearizable("kv/deleterange", keys | {"prev_kv": True})
-            if not (before := done.get("prev_kvs", [])):
+            before = done.get("prev_kvs", [])
+            assert int(done.get("deleted", 0)) == len(before), "a deletion miscounted its keys"
+            if not before:
                 return None
         return {"name": name, "revision": revision, "before": [*map(_pair, before)]}
 
@@ -95,12 +97,12 @@ class Revisions(Gateway):
     @query(name=("a", None))
     def read(self, key: str, name: str | None) -> list[dict[str, Any]]:
         """Return one key, or the whole folder."""
-        return [*map(_pair, self.linearizable("kv/range", _keys(key, name))[1].get("kvs", ()))]
+        return [*map(_pair, self._range(_keys(key, name)).get("kvs", ()))]
 
     @query
     def page(self, key: str) -> dict[str, Any]:
         """Return the first two names, and how many there are."""
-        _, found = self.linearizable("kv/range", _keys(key) | {"limit": 2, "keys_only": True})
+        found = self._range(_keys(key) | {"limit": 2, "keys_only": True})
         names = [_pair(pair)["name"] for pair in found.get("kvs", ())]
         return {"names": names, "count": int(found.get("count", 0))}
 
@@ -109,7 +111,7 @@ class Revisions(Gateway):
         """Return the folder as it was at a revision."""
         compacted = self.known.compacted
         try:
-            _, found = self.linearizable("kv/range", _keys(key) | {"revision": revision})
+            found = self._range(_keys(key) | {"revision": revision})
         except DefiniteError as error:
             raise (self._compacted(revision) if error.code == COMPACTED else error) from None
         assert revision >= compacted, "a compacted revision was served"
@@ -129,7 +131,7 @@ class Revisions(Gateway):
                     raise IndefiniteError("timeout", f"the watch did not reach revision {last}")
                 if line["result"].get("compact_revision"):
                     raise self._compacted(since)
-                events += (_pair(each["kv"]) for each in line["result"].get("events", ()))
+                events += (_pair(pair_of(each)) for each in line["result"].get("events", ()))
         own = (each for each in events if each["name"] != _MARKER and each["revision"] < last)
         # The events of one revision may come in any order, but the revisions may not.
         revisions = (its for _, its in groupby(own, itemgetter("revision")))
@@ -145,21 +147,52 @@ class Revisions(Gateway):
         recent = 0 if behind is None else max(2, newest - behind)
         oldest = max(2, int(min(known.may_be_compacted, newest)))
         starts = (recent, newest + ahead, *[oldest] * (newest - oldest <= _REPLAYED_MAX))
-        with known.lock:
-            unchecked, watches = known.watches.pop(self.node, []), list[Watch]()
-        try:
-            while unchecked:
-                if (watch := unchecked.pop(0)).check():
+        with self._watches(self.node) as watches:
+            for watch in [*watches]:
+                watches.remove(watch)  # One that fails its check is not checked again.
+                if watch.check():
                     watches.append(watch)
             while len(watches) > _LASTING_WATCHES:
                 watches.pop().close()
             for start in starts:
                 watch = Watch(self, start, asks_progress=asks_progress and known.has_progress)
                 watches.append(watch)
+        self.linearizable("kv/range", _keys(_MARKER))  # A member that is cut off must not pass.
+
+    @eventually
+    def catch_up(self) -> None:
+        """Write a key. Every open watch has to report that revision, and so does a new one."""
+        known, until_s = self.known, time.monotonic() + self.timeout_s / 2
+        if known.goal is None:
+            revision, _ = self.linearizable("kv/put", _put(_MARKER, _MARKER, self.node))
+            known.goal = revision, Watch(self, revision, asks_progress=False)
+        revision, new = known.goal
+        with self._watches(*known.watches.copy()) as watches:
+            behind = [each.node for each in (new, *watches) if each.is_behind(revision, until_s)]
+            assert not behind, "an open watch has not reached the newest revision"
+            known.goal = None
+            new.close()
+        awaited = new.awaited
+        assert awaited > revision, "a new watch ended before its first event"
+
+    @contextmanager
+    def _watches(self, *nodes: str) -> Iterator[list[Watch]]:
+        """Take the watches of these members, so that no other client reads them meanwhile."""
+        known = self.known
+        with known.lock:
+            watches = [each for node in nodes for each in known.watches.pop(node, ())]
+        try:
+            yield watches
         finally:
             with known.lock:
-                known.watches.setdefault(self.node, []).extend([*watches, *unchecked])
-        self.linearizable("kv/range", _keys(_MARKER))  # A member that is cut off must not pass.
+                for each in watches:
+                    known.watches.setdefault(each.node, []).append(each)
+
+    def _range(self, request: Mapping[str, Any]) -> dict[str, Any]:
+        _, found = self.linearizable("kv/range", request)
+        is_cut = len(found.get("kvs", ())) < int(found.get("count", 0))
+        assert bool(found.get("more")) == is_cut, "a range was wrong about having more keys"
+        return found
 
     def _compacted(self, revision: int) -> DefiniteError:
         """Return the refusal for a revision that the member no longer has."""

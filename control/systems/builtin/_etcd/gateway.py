@@ -38,6 +38,8 @@ class Known:
         """By recent revision: the keys and values that the first watch has reported for it."""
         self.watches: dict[str, list[Watch]] = {}
         """By node: the watches that no client is reading. They outlive faults and timeouts."""
+        self.goal: tuple[int, Watch] | None = None
+        """The revision that all watches have yet to reach, and a new watch that starts there."""
 
 
 class Gateway(JsonClient):
@@ -46,6 +48,8 @@ class Gateway(JsonClient):
     def __init__(self, node: str, url: str, timeout_s: float, known: Known) -> None:
         super().__init__(url, timeout_s)
         self.node, self.timeout_s, self.known = node, timeout_s, known
+        self.revision = 0
+        """The revision in the last linearizable response of this member."""
 
     def post(self, what: str, body: Mapping[str, Any]) -> dict[str, Any]:
         """Return the response to a request, or raise the outcome that its error stands for."""
@@ -65,6 +69,7 @@ class Gateway(JsonClient):
         response = self.post(what, body)
         revision = int(response["header"]["revision"])
         assert revision >= acknowledged, "the revision went back"
+        self.revision = revision
         with known.lock:
             known.newest = max(known.newest, revision)
         return revision, response

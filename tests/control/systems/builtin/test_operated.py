@@ -50,6 +50,13 @@ def test_member_is_removed_and_returns(tmp_path, words):
     assert results["checkers"]["coverage"]["data"]["kinds"]["membership"]["bit"] >= 1
 
 
+def test_watch_whose_connection_a_fault_has_dropped_unnoticed_is_not_silent(tmp_path):
+    plan = ("--fault-plan", "[{at_s: 15, hold_s: 80, kind: answers}]", "--time-limit", "97")
+    etcd = ("--system", "etcd", "--workload", "revisions", "--nodes", "1", "--rate", "5")
+    done, _ = run(tmp_path, *etcd, *plan)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
 def old_etcd(folder, *words):
     spec = folder / "spec.yaml"
     spec.write_text(COMPACTING)
