@@ -102,7 +102,7 @@ def test_no_variation_changes_a_verdict(store, seed, tmp_path):
         (export := tmp_path / "it.edn").write_text(
             labrys("export", str(run), "--format", "edn").stdout
         )
-        assert labrys("check", str(export), "--model", "set-full").returncode == of_run
+        assert labrys("check", str(export), "--workload", "set", "--keyed").returncode == of_run
 
 
 @pytest.mark.parametrize(

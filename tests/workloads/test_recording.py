@@ -176,9 +176,13 @@ def test_damaged_calls_are_refused_with_their_line(tmp_path, line):
 
 @pytest.mark.parametrize(
     ("flags", "verdict"),
-    [({"workload": "register"}, Verdict.INVALID), ({"model": "cas-register"}, Verdict.VALID)],
+    [
+        ({"workload": "register"}, Verdict.INVALID),
+        ({"model": "cas-register"}, Verdict.INVALID),
+        ({"model": "cas-register", "failed_cas": "dropped"}, Verdict.VALID),
+    ],
 )
-def test_file_is_checked_for_refusals_only_as_a_workload(tmp_path, flags, verdict):
+def test_file_is_checked_for_refusals_unless_they_are_dropped(tmp_path, flags, verdict):
     steps = [("write", 1, {}), ("cas", [1, 2], {"error": "mismatch"}), ("read", 1, {})]
     path = tmp_path / "history.jsonl"
     with path.open("w") as file:
