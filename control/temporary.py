@@ -50,19 +50,16 @@ def on_disk() -> Path | None:
 
 def folders_for(purpose: str) -> list[Path]:
     """Return the folders with this purpose, of any process."""
-    return [path for path in _folders("") if path.name.startswith(f"labrys-{purpose}-")]
+    return _folders("", purpose)
 
 
-def remove_left_folders(*, only_own: bool = False, spared: str | None = None) -> list[str]:
+def remove_left_folders(*, only_own: bool = False, purpose: str = "*") -> list[str]:
     """Remove what killed processes of this user left, and return their names.
 
-    With `only_own`, only what those left that this process forked. Folders with the purpose
-    `spared` stay.
+    With `only_own`, only what those left that this process forked.
     """
     removed = []
-    for path in _folders(_COMMAND if only_own else ""):
-        if spared and path.name.startswith(f"labrys-{spared}-"):
-            continue
+    for path in _folders(_COMMAND if only_own else "", purpose):
         with suppress(OSError):  # another user's, or somebody else removes it
             facts = path.lstat()
             if not stat.S_ISDIR(facts.st_mode) or facts.st_uid != os.getuid() or is_locked(path):
@@ -88,6 +85,6 @@ def _is_tmp_in_memory() -> bool:
     return False
 
 
-def _folders(owner: str) -> list[Path]:
+def _folders(owner: str, purpose: str = "*") -> list[Path]:
     places = {Path(tempfile.gettempdir()), MEMORY, on_disk() or MEMORY}
-    return [path for place in places for path in place.glob(f"labrys-*-{owner}*.tmp")]
+    return [path for place in places for path in place.glob(f"labrys-{purpose}-{owner}*.tmp")]

@@ -169,7 +169,7 @@ class Deployment:
         if unused := _unused_command(scenario.system):
             self._tell(unused)
         remove_leftovers(scenario.spec.env, self._tell)
-        _remove_left_folders(has_healed=scenario.backend.uses_docker)
+        _remove_unmasked_leftovers()
         if self.stage.is_real and not scenario.backend.shares_files:  # Its nodes outlive a kill.
             self._until_end.enter_context(dead_runs.credentials_kept(self._directory.path))
         env.provision()
@@ -410,9 +410,9 @@ class Deployment:
 
 
 @cache
-def _remove_left_folders(*, has_healed: bool) -> None:
+def _remove_unmasked_leftovers() -> None:
     """Remove the unmasked files of killed runs, once in each process."""
-    remove_left_folders(spared=None if has_healed else dead_runs.PURPOSE)
+    remove_left_folders(purpose="unmasked")
 
 
 @contextmanager

@@ -59,10 +59,10 @@ def test_other_faults_are_not_sent_as_commands(tmp_path, body):
 
 
 @pytest.mark.usefixtures("assumed_kernel")
-def test_real_nodes_get_no_command_that_the_user_has_not_listed(tmp_path):
-    assert not any(
-        "trim" in seed.fault_kinds for seed in seeds_of(with_fault(tmp_path, ""), env="netns")
-    )
+@pytest.mark.parametrize(("env", "is_sent"), [("docker", False), ("netns", True)])
+def test_an_unlisted_command_is_sent_only_where_it_gets_the_private_view(tmp_path, env, is_sent):
+    seeds = seeds_of(with_fault(tmp_path, ""), env=env)
+    assert any("trim" in seed.fault_kinds for seed in seeds) is is_sent
 
 
 @pytest.mark.parametrize(

@@ -149,9 +149,10 @@ def test_a_mistake_is_named(members, message, tmp_path):
         lines(resolve(fields), chooses_faults=True)
 
 
-def test_a_member_of_the_same_name_stays_the_users_own(tmp_path):
+def test_a_member_of_the_same_name_is_refused(tmp_path):
     system = system_with(tmp_path, "def survives_faults(self): return True")
-    assert {"kill", "power", "partition"} <= kinds_of(system=system)
+    with pytest.raises(UsageError, match="survives_faults must be a list of fault kinds"):
+        kinds_of(system=system)
 
 
 def test_every_kind_that_survives_faults_leaves_out_is_named(tmp_path):

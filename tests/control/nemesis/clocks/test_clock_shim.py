@@ -483,7 +483,8 @@ def test_clocks_of_a_program_that_asks_no_library(page, library, tmp_path, flags
         begun, mono = time.monotonic(), ahead_s()[1]
         time.sleep(0.1)
         gained = ahead_s()[1] - mono
-        assert 9.9 <= gained <= 99 * (time.monotonic() - begun)
+        # The time until the program answers counts too.
+        assert 9.9 <= gained <= (99 + 1) * (time.monotonic() - begun)
         set_clocks()
         wall, mono, of_day, whole = ahead_s()
         assert 0 <= wall < 10, "the wall clock is right again"
