@@ -31,7 +31,7 @@ from labrys.control.environments.scripts import run_script, search_path
 from labrys.control.environments.shell import Link
 from labrys.control.environments.view import keeper
 from labrys.control.environments.view.folders import Folders, gathered
-from labrys.control.environments.view.view import Keeper, View, starting_here, with_remark
+from labrys.control.environments.view.view import KeeperThread, View, starting_here, with_remark
 from labrys.control.errors import ClusterError, InternalError, MachineError, UsageError
 
 __all__ = ["NetnsEnvironment", "enter", "probe"]
@@ -87,7 +87,7 @@ class NetnsEnvironment:
         self.folders: list[Callable[[], Folders]] = []
         """Each system adds what it needs of the view."""
         self.view: View
-        self._keeper: Keeper | None = None
+        self._keeper: KeeperThread | None = None
         self._gate = Gate()
         self._frozen: dict[str, dict[int, str | None]] = {}
         """By frozen node: when the stopped processes were started, by pid."""
@@ -115,7 +115,6 @@ class NetnsEnvironment:
             raise InternalError("netns: provision() was called before enter()")
         started = time.monotonic()
         _share_homes()
-        self._keeper = Keeper(as_root=True, passes_mounts_on=True)
         lines = [
             f"link add {_BRIDGE} group {_GROUP} type bridge",
             f"addr add {_NETWORK}.{_CONTROLLER}/24 dev {_BRIDGE}",
@@ -130,6 +129,7 @@ class NetnsEnvironment:
         _batch(lines)
         on_nodes(self._nodes, self._prepare)
         own = _HOMES, self._private / "nodes", Path("/proc/sys/net")
+        self._keeper = KeeperThread()
         self.view = View(self._keeper, gathered(self.folders), {str(each): each for each in own})
         took_ms = (time.monotonic() - started) * 1000
         self._say(f"netns: {counted(len(self._nodes), 'node')} up in {took_ms:.0f} ms")

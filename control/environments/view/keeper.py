@@ -1,6 +1,6 @@
 """The program that builds private views of this machine's files, and keeps one alive.
 
-    python -I -S keeper.py USER PROPAGATION
+    python -I -S keeper.py USER
 
 The problem. Nodes need this machine's programs and the user's project, but a script that was
 written for a container deletes and overwrites absolute paths.
@@ -99,7 +99,7 @@ def mounts() -> dict[str, tuple[str, list[str]]]:
     return found
 
 
-class _Builder:
+class Builder:
     """Builds one view. Sources are paths of the machine, and targets lie below `_ROOT`."""
 
     def __init__(self) -> None:
@@ -299,18 +299,17 @@ def _answer(answer: str | bool | tuple[bool, int]) -> None:
     os.write(1, marshal.dumps(answer))
 
 
-def _main(user: str, propagation: str) -> None:
+def _main(user: str) -> None:
     """Answer whether there is a user namespace. Then build a view for each plan on standard input.
 
     The plan None ends the view. After an error, the answer is its text and the program exits.
     """
     has_user_namespace = unshare(NEW_MOUNTS, as_root=user == "root")
-    if propagation != "unchanged":
-        mount("", "/", "", _SLAVE | RECURSIVELY)
+    mount("", "/", "", _SLAVE | RECURSIVELY)
     machine = os.open("/proc/self/ns/mnt", os.O_RDONLY)
     _answer(has_user_namespace)
     while True:
-        has_overlays, changes = _Builder().build(**marshal.load(sys.stdin.buffer))
+        has_overlays, changes = Builder().build(**marshal.load(sys.stdin.buffer))
         _answer((has_overlays, changes))
         marshal.load(sys.stdin.buffer)
         os.close(changes)

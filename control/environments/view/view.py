@@ -9,6 +9,7 @@ import shlex
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -36,14 +37,10 @@ ADVICE: Final = "write below the node's home, or set shared_folder"
 class Keeper:
     """The process that holds the views of one run after another."""
 
-    def __init__(self, *, as_root: bool, passes_mounts_on: bool = False) -> None:
-        """Start it. With `as_root`, an ordinary user appears as root in the views.
-
-        With `passes_mounts_on`, labrys sees what a node mounts below a shared mount of labrys.
-        """
-        words = "root" if as_root else "same", "unchanged" if passes_mounts_on else "slave"
+    def __init__(self, *, as_root: bool) -> None:
+        """Start it. With `as_root`, an ordinary user appears as root in the views."""
         self._process = subprocess.Popen(
-            [sys.executable, "-I", "-S", keeper.__file__, *words],
+            [sys.executable, "-I", "-S", keeper.__file__, "root" if as_root else "same"],
             cwd="/",
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
@@ -89,10 +86,43 @@ class Keeper:
         except EOFError:
             answer = "its process has ended"
         if isinstance(answer, str):
-            raise MachineError(
-                f"cannot give the nodes a private view of this machine's files: {answer}{mend()}"
-            )
+            raise _no_view(answer)
         return answer
+
+
+class KeeperThread:
+    """Holds one view in a thread, which starts faster, if labrys is root in its own namespaces.
+
+    labrys then also sees what a node mounts below a shared mount.
+    """
+
+    user_options: tuple[str, ...] = ()
+
+    def __init__(self) -> None:
+        self._thread = ThreadPoolExecutor(1, "view")
+        self.pid = self._thread.submit(threading.get_native_id).result()
+        self._changes: list[int] = []
+
+    def build(self, plan: Mapping[str, Any]) -> tuple[bool, int]:
+        """Build the view; see `keeper.py`. Raises MachineError."""
+        try:
+            has_overlays, changes = self._thread.submit(keeper.Builder().build, **plan).result()
+        except OSError as error:
+            raise _no_view(str(error)) from error
+        self._changes.append(changes)
+        return has_overlays, changes
+
+    def end(self) -> None:
+        """End the thread. Its view lasts as long as processes are in it."""
+        self._thread.shutdown()
+        while self._changes:
+            os.close(self._changes.pop())
+
+
+def _no_view(why: str) -> MachineError:
+    return MachineError(
+        f"cannot give the nodes a private view of this machine's files: {why}{mend()}"
+    )
 
 
 class View:
@@ -100,7 +130,7 @@ class View:
 
     def __init__(
         self,
-        held_by: Keeper,
+        held_by: Keeper | KeeperThread,
         folders: Folders,
         own: Mapping[str, Path],
         aliases: Mapping[str, Path] = {},
@@ -111,7 +141,7 @@ class View:
         places for folders of the view.
         """
         self.pid = held_by.pid
-        """A process that is in the view."""
+        """A process or thread that is in the view."""
         self.began_ns = time.clock_gettime_ns(_CLOCK_OF_FILES)
         """The Unix time before which no node has changed a file."""
         self._shared = [*map(os.path.realpath, folders.shared)]
