@@ -6,6 +6,8 @@ from labrys.system import Workload, creates, operation, query
 
 
 class Accounts(app_base.App):
+    keeps_data_s = 300  # the upgrade step in the changelog
+
     def client(self, node, access):
         return Client(self.url(node), access.timeout_s)
 
