@@ -30,6 +30,7 @@ from labrys.node.state_machine.commands import (
 _RESULTS: Final = frozenset({200, 404, 409, 410})
 """The statuses of answers that come from the log."""
 _DEFINITE: Final = b'"definite":true'
+_TOO_LARGE: Final = b'"too-large"'
 _NOT_EXECUTED: Final = (b'"session-expired"', b'"seq-reused"')
 _FORGOTTEN: Final = b'"seq-forgotten"'
 """The error for a command whose outcome nobody knows any more."""
@@ -60,7 +61,7 @@ class Answers:
         """Check the answer to a request that was taken."""
         commands = [*_commands(request)]
         if answer.status not in _RESULTS:
-            if _DEFINITE in answer.body:
+            if _DEFINITE in answer.body and not self._take_refusal(request, answer):
                 for command in commands:
                     self._close(command)
             return
@@ -84,6 +85,17 @@ class Answers:
             f"answers: {node} answered {body:.200} to {request!r:.200}, but the committed log "
             "gives a different result for that command"
         )
+
+    def _take_refusal(self, request: Request, answer: Answer) -> bool:
+        """Whether the log has refused a command, in an answer that was too long to forward."""
+        if _TOO_LARGE not in answer.body or type(request) is Batch:
+            return False
+        outcomes = self._outcomes.get(encode_request(request), [])
+        for place, outcome in enumerate(outcomes):
+            if answer_to(request, [outcome]).status != 200:
+                del outcomes[place]
+                return True
+        return False
 
     def _close(self, command: bytes) -> None:
         self._open[command] -= 1

@@ -83,3 +83,13 @@ def test_a_result_that_was_forgotten_is_not_called_no_effect() -> None:
     answers.answer("n1", request, fault(409, "seq-forgotten", False, "nobody knows"))
     with pytest.raises(Violation, match="seq-forgotten"):
         answers.answer("n1", request, fault(409, "seq-forgotten", True, "nobody knows"))
+
+
+def test_only_a_refusal_that_is_too_long_to_forward_may_be_called_definite() -> None:
+    swap, told = Cas("k", 1, 2), fault(500, "too-large", True, "ask the leader")
+    answers = asked(swap, swap)
+    answers.execute(encode_request(swap), Outcome("mismatch", 7, 5))
+    answers.execute(encode_request(swap), DONE)
+    answers.answer("n1", swap, told)
+    with pytest.raises(Violation, match="more often"):
+        answers.answer("n1", swap, told)
