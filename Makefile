@@ -8,15 +8,15 @@ ENV    ?= auto-demo
 SEED   ?=
 
 CORES  := $(shell nproc)
-KERNEL := control/sim/_native/kernel
+KERNEL := control/sim/native/kernel
 
 LOWEST := $(VENV)/lowest
 # Tests that use the dependencies: the viewer, drivers, SSH, specs, stored runs and the node.
 LOWEST_TESTS ?= --tier test --tier integration tests/control/viewer tests/control/systems/builtin \
 	tests/control/systems/test_json_client.py tests/control/environments/ssh tests/control/spec \
-	tests/control/run/test_run_command.py tests/released tests/checkers/test_formats.py \
+	tests/control/experiments/test_run_command.py tests/released tests/checkers/formats/test_formats.py \
 	tests/checkers/test_history.py tests/node/test_http.py tests/node/test_storage.py \
-	tests/control/messaging/test_router.py tests/control/commands/test_help.py
+	tests/control/maelstrom/test_router.py tests/control/cli/test_help.py
 
 # More workers than cores, because many tests wait for processes and networks.
 WORKERS = $(shell expr 2 \* $(CORES) + 1)

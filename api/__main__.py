@@ -1,5 +1,5 @@
 """`python -m labrys`: the command `labrys`, where it is not on the path."""
 
-from labrys.control.commands.cli import main
+from labrys.control.cli.main import main
 
 main()

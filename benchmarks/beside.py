@@ -30,8 +30,8 @@ from labrys.checkers.formats.read import read_any
 from labrys.checkers.history import History, encode_op
 from labrys.checkers.linearizability import kernel
 from labrys.checkers.models import CasRegister
-from labrys.control.judging._large.in_columns import _doubtful, _read_columns
 from labrys.control.judging.judge import no_collection
+from labrys.control.judging.long.in_columns import _doubtful, _read_columns
 
 _MODULE = "github.com/anishathalye/porcupine"
 _TURNS = 9

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.bisection.progress import SHOWS_WITHIN, Progress
+from labrys.control.experiments.bisection.progress import SHOWS_WITHIN, Progress
 
 
 class Bug(NamedTuple):

@@ -21,8 +21,8 @@ from pathlib import Path
 import requests
 from tests.checkers.etcd_layout import Json, write_report
 
-from labrys.control.systems import packages
 from labrys.control.systems.builtin.etcd import Etcd
+from labrys.control.systems.install import packages
 
 PREFIX, END = "/registry/pods/", "/registry/pods0"
 KEYS_MAX = 15

@@ -14,7 +14,7 @@ from collections import Counter
 
 from tests.checkers.transaction_histories import compared, random_txns, scrambled_txns
 
-from labrys.checkers.transactions import _inquiry, _weak_levels, isolation
+from labrys.checkers.transactions import inquiry, isolation, weak_levels
 from labrys.checkers.transactions.levels import LEVELS
 
 _COLUMNS = ("histories", "violations", "found", "unknown", "missed", "false alarm")
@@ -30,7 +30,7 @@ def main(args: list[str]) -> int:
     parser.add_argument("--as-long", action="store_true", help="judge them as long ones are judged")
     asked = parser.parse_args(args)
     if asked.as_long:
-        isolation.SHORT_MAX, _inquiry._SURVEYED_MAX, _weak_levels._BLOCK = 0, 1, 2
+        isolation.SHORT_MAX, inquiry._SURVEYED_MAX, weak_levels._BLOCK = 0, 1, 2
     levels = asked.levels or list(LEVELS)
     counts: Counter[tuple[str, str]] = Counter()
     for seed in range(asked.first_seed, asked.first_seed + asked.count):

@@ -28,8 +28,8 @@ from typing import NamedTuple
 from benchmarks import etcd
 from benchmarks.http_load import Load, Request, measure
 
-from labrys.control.stress.insertion import entries, insert
-from labrys.control.stress.loopback import Loopback, Server, wait_for
+from labrys.control.cli.stress.insertion import entries, insert
+from labrys.control.cli.stress.loopback import Loopback, Server, wait_for
 
 KEYS = 1000
 LOAD_S = 3.0

@@ -28,8 +28,8 @@ from labrys.checkers.models import Action, Illegal, Model
 from labrys.checkers.verdict import Verdict
 from labrys.control.judging.judge import no_collection
 from labrys.workloads import generator
-from labrys.workloads._promises.main_phase import MainPhase
-from labrys.workloads._promises.planner import Planning
+from labrys.workloads.promises.main_phase import MainPhase
+from labrys.workloads.promises.planner import Planning
 
 _OPERATIONS = 10_000
 _LONG_KEYS = 150

@@ -17,7 +17,7 @@ from typing import Any, Final
 
 from labrys.checkers.history import PHASE
 from labrys.checkers.op import Op
-from labrys.control.interruption import Interruption
+from labrys.control.base.interruption import Interruption
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
 

@@ -23,7 +23,7 @@ from typing import Any, Final, NamedTuple
 
 from benchmarks.native import open_counter
 
-from labrys.control.systems import own_file
+from labrys.control.systems.user_code import own_file
 
 FOLDER: Final = Path(__file__).parent.parent / "tests" / "promises" / "services"
 SERVICES: Final = (

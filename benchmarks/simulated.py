@@ -22,15 +22,15 @@ from typing import Any, Final
 import yaml
 from benchmarks.native import open_counter
 
-from labrys.control.commands.spec_options import key_values
+from labrys.control.base.interruption import Interruption
+from labrys.control.cli.spec_options import key_values
 from labrys.control.errors import UsageError
+from labrys.control.experiments.replay.replay import _difference
 from labrys.control.hunt.swarm import vary
 from labrys.control.hunt.trial import MOVES_MAX
-from labrys.control.interruption import Interruption
-from labrys.control.report.text import reason
+from labrys.control.report.terminal.text import reason
 from labrys.control.run.lifecycle import run_test
-from labrys.control.run.replay import _difference
-from labrys.control.store._files.digests import read_digests
+from labrys.control.store.files.digests import read_digests
 from labrys.control.suite.every_workload import trial_of_any
 
 _SUITE: Final = Path(__file__).parent.parent / "suites" / "simulated.yaml"

@@ -8,15 +8,15 @@ from typing import Any, ClassVar, Final, TypeAlias
 
 import msgspec
 
-from labrys.checkers._support.causes import main_cause
-from labrys.checkers._support.pace import paced
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.checker import Evidence, Limits
 from labrys.checkers.history import History, HistoryError, Operation
+from labrys.checkers.long.together import _stopped, hints
 from labrys.checkers.models.model import known_function
 from labrys.checkers.proof import Fact
+from labrys.checkers.support.causes import main_cause
+from labrys.checkers.support.pace import paced
 from labrys.checkers.text import counted, json_text
-from labrys.checkers.together import _stopped, hints
 from labrys.checkers.verdict import NOTHING_TRIED, CheckResult, Finding, Verdict, combine, vacuous
 from labrys.checkers.wording import key_name
 

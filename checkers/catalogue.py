@@ -4,12 +4,12 @@ from collections.abc import Callable
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from labrys.checkers._support.model_source import mistakes, place_of
-from labrys.checkers._support.narrating import Narrating
 from labrys.checkers.checker import DataChecker
 from labrys.checkers.linearizability.checker import Linearizable
 from labrys.checkers.models import MODELS
 from labrys.checkers.models.model import Model
+from labrys.checkers.models.model_source import mistakes, place_of
+from labrys.checkers.models.narrating import Narrating
 from labrys.checkers.transactions.levels import LEVELS, STRONGEST
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ _BY_KEY: Final = {
     "set-full": "counting.set_full.SetFull",
     "total-queue": "counting.total_queue.TotalQueue",
     "unique-ids": "counting.unique_ids.UniqueIds",
-    "echo": "counting._echo.Echo",
+    "echo": "counting.echo.Echo",
     "counter-bounds": "counting.counter_bounds.CounterBounds",
     "bank": "counting.bank.Bank",
     "long-fork": "counting.long_fork.LongFork",
@@ -130,8 +130,8 @@ def _by_key(model: str) -> type["ByKey"]:
 
 
 def _eventual(model: str, initial: Any, nil_read: str | None) -> DataChecker:
-    from labrys.checkers.counting._eventual.counter import EventualCounter
-    from labrys.checkers.counting._eventual.register import EventualRegister
+    from labrys.checkers.eventual.counter import EventualCounter
+    from labrys.checkers.eventual.register import EventualRegister
 
     if model != "register":
         return EventualCounter(initial)

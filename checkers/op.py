@@ -6,7 +6,7 @@ from typing import Any, Final
 import msgspec
 from msgspec.structs import force_setattr
 
-from labrys.checkers._responses.calls import Call
+from labrys.checkers.responses.calls import Call
 
 NEMESIS: Final = "nemesis"
 """The process of every op that is not a client's: faults and phase marks."""

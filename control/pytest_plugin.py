@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn
 import pytest
 
 if TYPE_CHECKING:
-    from labrys.control.judging._failures.triage import Triage
+    from labrys.control.judging.failures.triage import Triage
     from labrys.control.testing.cluster import Cluster, Judged
     from labrys.control.testing.marked import Run, Wishes
 
@@ -79,7 +79,7 @@ def labrys_run(request: pytest.FixtureRequest) -> "Run":
     """The run of a test with the mark `labrys`: its verdict, results, history and directory."""
     from labrys.checkers.verdict import Verdict
     from labrys.control.errors import LabrysError
-    from labrys.control.judging._failures.known_bugs import hidden_line
+    from labrys.control.judging.failures.known_bugs import hidden_line
     from labrys.control.testing.marked import run_marked
 
     try:
@@ -152,7 +152,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
 
 def _conclude(item: pytest.Item, judged: "Run | Judged") -> None:
     from labrys.checkers.verdict import Verdict
-    from labrys.control.judging._failures.triage import Standing
+    from labrys.control.judging.failures.triage import Standing
 
     sorted_out = _triage(item, judged)
     if judged.verdict is Verdict.VALID:
@@ -172,8 +172,8 @@ def _conclude(item: pytest.Item, judged: "Run | Judged") -> None:
 def _triage(item: pytest.Item, judged: "Run | Judged") -> "Triage":
     """Sort the failures of a test, and note which of the project's known bugs have appeared."""
     from labrys.control.errors import LabrysError
-    from labrys.control.judging._failures.known_bugs import hidden_line, known_bugs
-    from labrys.control.judging._failures.triage import triage
+    from labrys.control.judging.failures.known_bugs import hidden_line, known_bugs
+    from labrys.control.judging.failures.triage import triage
 
     try:
         listed = known_bugs()
@@ -198,7 +198,7 @@ def pytest_terminal_summary(terminalreporter: "pytest.TerminalReporter") -> None
             if name == MARK:
                 terminalreporter.write_line(f"labrys: {report.nodeid}: {line}")
     if appeared := terminalreporter.config.stash.get(_APPEARED, None):
-        from labrys.control.judging._failures.known_bugs import absent_lines
+        from labrys.control.judging.failures.known_bugs import absent_lines
 
         for line in absent_lines(appeared, [name for name in appeared if appeared[name]]):
             terminalreporter.write_line(f"labrys: {line}")

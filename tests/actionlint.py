@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from labrys.control.errors import MachineError
-from labrys.control.systems import packages
+from labrys.control.systems.install import packages
 
 _PACKAGE = "actionlint=1.7.12"
 _LINK = Path(sys.prefix, "bin", "actionlint")

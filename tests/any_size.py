@@ -7,14 +7,13 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from labrys.checkers._responses.calls_file import CALLS, line_of
 from labrys.checkers.history import History, encode_op
-from labrys.checkers.live import long_history
-from labrys.checkers.live._large import events
+from labrys.checkers.long import events, long_history
+from labrys.checkers.responses.calls_file import CALLS, line_of
 from labrys.control.judging import judge
-from labrys.control.judging._rules.facts import Facts
-from labrys.control.judging._rules.overview import Survey
-from labrys.control.judging._rules.unreached import times_without_nodes
+from labrys.control.judging.rules.facts import Facts
+from labrys.control.judging.rules.overview import Survey
+from labrys.control.judging.rules.unreached import times_without_nodes
 
 
 def as_long(history: History, folder: Path) -> long_history.LongHistory:

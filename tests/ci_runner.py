@@ -10,7 +10,7 @@ from typing import Any
 
 import yaml
 
-from labrys.control.commands.new_ci import FILES
+from labrys.control.cli.new.ci.job import FILES
 
 BIN = Path(sys.executable).parent
 _NOTE = 'echo "$(basename "$0") $*" >> "$NOTED"'

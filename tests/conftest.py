@@ -18,7 +18,7 @@ from tests.fork_server import ForkServers, pin_seeds, warm_up
 from tests.matrix.table import printed
 from tests.process_guard import ProcessGuard
 
-from labrys.control._secrets import masking
+from labrys.control.base.secrets import masking
 
 # A test asserts no time, and a busy machine is not a bug. Only `make nightly` draws new examples.
 _PATIENT = {"deadline": None, "suppress_health_check": [HealthCheck.too_slow]}
@@ -33,12 +33,19 @@ _INTEGRATION_FOLDERS = {
     _TESTS / "containers": "docker",
     _TESTS / "control/sim/linux": "simulator",
     _TESTS / "control/sim/native": "native",
-    _TESTS / "control/sim/own": "simulator",
+    _TESTS / "control/sim/programs": "simulator",
 }
 """Every test in these folders is marked `integration`, with this requirement."""
 _OF_RULES = {
     _TESTS / folder
-    for folder in ("control/judging", "control/messaging", "control/run", "promises")
+    for folder in (
+        "control/judging",
+        "control/maelstrom",
+        "control/experiments/causes",
+        "control/experiments/replay",
+        "control/run",
+        "promises",
+    )
 }
 """These folders test the verdict rules, so their tests get the fixture `any_size`."""
 _guard = ProcessGuard()
@@ -208,7 +215,7 @@ def runs(tmp_path: Path) -> Iterator[Runs]:
 def assumed_kernel(monkeypatch):
     """Let a hunt draw its seeds as if the native kernel worked, without trying that out."""
     stand_in = SimpleNamespace(obstacle=lambda: None)
-    monkeypatch.setattr("labrys.control.hunt._strategies.subject.requirements", stand_in)
+    monkeypatch.setattr("labrys.control.hunt.strategies.subject.requirements", stand_in)
 
 
 @pytest.fixture(autouse=True, scope="module")

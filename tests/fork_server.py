@@ -34,9 +34,10 @@ MAY_BE_FORKED = "# This program may be forked from a process that has imported l
 _LABRYS = str(Path(sys.executable).with_name("labrys"))
 _READ_AT_START = re.compile(r"PYTHON|LD_|LC_|LANG")
 _IMPORTED = """
-    commands.cli  hunt.command  judging.check  report.data.build  run.command  run.export
-    run.inspect_runs  run.lifecycle  run.replay  shrinking.command  sim.own.stage  sim.raftkv.stage
-    suite.flags  suite.running  systems.builtin.raftkv
+    cli.main  cli.stored_runs.export  cli.stored_runs.inspect_runs  experiments.replay.replay
+    experiments.shrinking.command  experiments.single  hunt.command  judging.offline.check
+    report.data.build  run.lifecycle  sim.programs.stage  sim.raftkv.stage  suite.flags
+    suite.running  systems.builtin.raftkv
 """
 """The modules of `labrys.control` that most commands import, with all that these import."""
 _PR_SET_CHILD_SUBREAPER = 36
@@ -160,10 +161,10 @@ def pin_seeds(origin: str) -> None:
 
 def warm_up() -> None:
     """Compute once what every run would compute again in its own process."""
+    from labrys.control.base.fingerprint import fingerprint
     from labrys.control.errors import MachineError
-    from labrys.control.fingerprint import fingerprint
     from labrys.control.nemesis import shim
-    from labrys.control.sim.own import requirements
+    from labrys.control.sim.programs import requirements
 
     fingerprint()
     with suppress(MachineError):  # without a compiler
@@ -237,7 +238,7 @@ def _run(request: dict[str, Any], streams: list[int]) -> None:
     if program == _LABRYS:
         sys.argv = [program, *words]
         sys.path.insert(0, os.path.dirname(program))
-        sys.modules["labrys.control.commands.cli"].main()
+        sys.modules["labrys.control.cli.main"].main()
     elif words[0] == "-c":
         sys.argv = ["-c", *words[2:]]
         sys.path.insert(0, "")

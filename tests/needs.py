@@ -8,14 +8,14 @@ import pytest
 from tests import sshd_program
 from tests.checkers import corpus
 
-from labrys.control.disks import layer
 from labrys.control.environments import netns
-from labrys.control.environments.docker import compose
 from labrys.control.environments.docker import environment as docker
+from labrys.control.environments.docker.containers import compose
 from labrys.control.nemesis import shim
-from labrys.control.sim._containers import requirements as simulated_containers
-from labrys.control.sim._native import requirements as native
-from labrys.control.sim.own import requirements as simulator
+from labrys.control.nemesis.disks import layer
+from labrys.control.sim.containers import requirements as simulated_containers
+from labrys.control.sim.native import requirements as native
+from labrys.control.sim.programs import requirements as simulator
 
 WITHOUT = "LABRYS_TESTS_WITHOUT"
 """This variable lists the requirements that the machine is known to lack, separated by commas."""

@@ -16,10 +16,10 @@ from tests import tiers
 
 _EVENTS = {"subprocess.Popen", "os.fork", "os.forkpty", "os.posix_spawn", "os.system"}
 _CACHED = {
-    "labrys.control.environments.docker.compose": "_version_of",
+    "labrys.control.environments.docker.containers.compose": "_version_of",
     "labrys.control.nemesis.shim": "compile_c",
-    "labrys.control.sim._containers.requirements": "obstacle",
-    "labrys.control.sim._native.requirements": "obstacle",
+    "labrys.control.sim.containers.requirements": "obstacle",
+    "labrys.control.sim.native.requirements": "obstacle",
     "labrys.control.testing.marked": "default_env",
 }
 """The functions that start a process only on their first call, by module."""

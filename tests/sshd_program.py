@@ -11,7 +11,7 @@ from pathlib import Path
 
 from labrys.control.environments.scripts import search_path
 from labrys.control.errors import MachineError
-from labrys.control.systems import packages
+from labrys.control.systems.install import packages
 
 _LINK = Path(__file__).parents[1] / ".venv" / "openssh"
 _HELPERS = {"SshdSessionPath": "sshd-session", "SshdAuthPath": "sshd-auth"}

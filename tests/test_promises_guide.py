@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from labrys.control.commands.new import write
+from labrys.control.cli.new.command import write
 
 ROOT = Path(__file__).parent.parent
 GUIDE = (ROOT / "docs/promises.md").read_text()

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from tests.whole_runs import LABRYS
 
-from labrys.control.commands.new import write
+from labrys.control.cli.new.command import write
 from labrys.control.systems.builtin.etcd import Etcd
 
 pytestmark = pytest.mark.integration

@@ -7,13 +7,7 @@ from typing import Final, TypeVar
 import msgspec
 
 from labrys.checkers.op import Op
-from labrys.workloads.generator import (
-    Source,
-    any_of,
-    on_threads,
-    relay,
-    template,
-)
+from labrys.workloads.generator import Source, any_of, on_threads, relay, template
 from labrys.workloads.generator.independent import (
     default_threads_per_key,
     divide_threads,

@@ -12,16 +12,16 @@ from typing import Any, Generic, TypeVar
 
 import msgspec
 
-from labrys.checkers._responses.checker import Responses
-from labrys.checkers._responses.wrong_types import WrongTypes
 from labrys.checkers.catalogue import Kind, checker_for
 from labrys.checkers.checker import Checker, DataChecker
 from labrys.checkers.op import Op
+from labrys.checkers.responses.checker import Responses
+from labrys.checkers.responses.wrong_types import WrongTypes
 from labrys.workloads import option_error
-from labrys.workloads._responses.recording import RecordingClient
 from labrys.workloads.booleans import with_booleans
 from labrys.workloads.client import Client
 from labrys.workloads.generator import Source
+from labrys.workloads.responses.recording import RecordingClient
 from labrys.workloads.store import Consistency, KeyValue
 
 OptionsT = TypeVar("OptionsT", bound=msgspec.Struct)
@@ -102,7 +102,7 @@ class Workload(msgspec.Struct, Generic[OptionsT], frozen=True):
         codes of refusals that say nothing about the object. `options` are defaults for `--option`.
         Raises ValueError if the client or the model has a mistake.
         """
-        from labrys.workloads._promises.workload import workload_of
+        from labrys.workloads.promises.workload import workload_of
 
         return workload_of(client, model, transient, name, **options)
 

@@ -17,10 +17,10 @@ _FLAGS: Final = os.O_WRONLY | os.O_APPEND | os.O_CREAT
 
 def _count_into(path: str) -> None:
     from labrys.control.clients.interpreter import Interpreter
-    from labrys.control.run._deployment.deployment import Deployment
-    from labrys.control.run._experiments.player import Player
+    from labrys.control.experiments.player import Player
+    from labrys.control.run.deployment.deployment import Deployment
     from labrys.control.sim.kernel.tcp import CLIENTS
-    from labrys.control.sim.own.machine import OwnMachine
+    from labrys.control.sim.programs.machine import OwnMachine
 
     def note(letters: bytes) -> None:
         file = os.open(path, _FLAGS)  # A fork may close the descriptors that it has inherited.
@@ -45,13 +45,13 @@ def _count_into(path: str) -> None:
 
 def _repeat_place(place: int) -> None:
     from labrys.control.hunt import swarm
-    from labrys.control.hunt._strategies import table
+    from labrys.control.hunt.strategies import table
 
     swarm.lap_and_place = table.lap_and_place = lambda seed: (seed, place - 1)
 
 
 if __name__ == "__main__":
-    from labrys.control.commands.cli import main
+    from labrys.control.cli.main import main
 
     _count_into(sys.argv[1])
     if int(sys.argv[2]):

@@ -8,7 +8,7 @@ from pathlib import Path
 from statistics import median
 from typing import Final
 
-from labrys.control.store._provenance.git import checkout_at
+from labrys.control.store.provenance.git import checkout_at
 
 PAGE: Final = Path(__file__).parents[2] / "docs" / "benchmarks.md"
 _SOURCE: Final = ("api/", "checkers/", "control/", "node/", "workloads/")

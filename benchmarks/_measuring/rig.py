@@ -13,7 +13,7 @@ import yaml
 from benchmarks._measuring.commits import install_commit
 from benchmarks._measuring.running import has_announced_finding, json_lines, run_until
 
-from labrys.control.judging._failures.names import sentences_of
+from labrys.control.judging.failures.names import sentences_of
 
 
 class Run(NamedTuple):

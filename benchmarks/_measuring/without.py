@@ -9,13 +9,13 @@ from contextlib import AbstractContextManager
 from typing import Final
 from unittest.mock import patch
 
-from labrys.control.commands.cli import main
+from labrys.control.cli.main import main
 from labrys.control.hunt import command
-from labrys.control.hunt._strategies import table
-from labrys.control.hunt._strategies.subject import Subject
-from labrys.control.nemesis._timing.application import ApplicationRounds
-from labrys.control.nemesis._timing.episode_load import Load
-from labrys.control.nemesis._timing.second_faults import SecondFaults
+from labrys.control.hunt.strategies import table
+from labrys.control.hunt.strategies.subject import Subject
+from labrys.control.nemesis.timing.episodes.application import ApplicationRounds
+from labrys.control.nemesis.timing.episodes.episode_load import Load
+from labrys.control.nemesis.timing.episodes.second_faults import SecondFaults
 
 
 def _always(result: object) -> Callable[..., object]:

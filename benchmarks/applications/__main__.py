@@ -34,7 +34,7 @@ from benchmarks._measuring.rig import Labrys
 from benchmarks._measuring.running import json_lines
 from benchmarks.applications._command_line import BOOKING, PROGRAMS, installed, parsed
 
-from labrys.control.node_names import role_of
+from labrys.control.base.node_names import role_of
 
 _APPLICATIONS: Final = {
     "shop": {"system": "./shop.py"},

@@ -9,7 +9,7 @@ from benchmarks.nights._commands import labrys
 from benchmarks.nights._projects import Bug, Catalogue
 from benchmarks.nights._regressions import hunted
 
-from labrys.control.store._files.real_tries import RealTries, read_real_tries
+from labrys.control.store.files.real_tries import RealTries, read_real_tries
 
 
 def table(catalogue: Catalogue, seed: int) -> list[str]:

@@ -15,7 +15,7 @@ from benchmarks._measuring.running import has_announced_finding
 from benchmarks.nights._commands import labrys
 from benchmarks.nights._projects import Bug, Catalogue, Edits
 
-from labrys.control.judging._failures.names import (
+from labrys.control.judging.failures.names import (
     ALONE,
     OTHER_OBJECTS,
     RACE,

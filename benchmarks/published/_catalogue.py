@@ -7,7 +7,7 @@ from typing import Any, Final, Literal
 import msgspec
 import yaml
 
-from labrys.control.systems.packages import cache
+from labrys.control.systems.install.packages import cache
 
 HERE: Final = Path(__file__).parent
 DEBIAN: Final = "debian"

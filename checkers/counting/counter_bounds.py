@@ -8,12 +8,12 @@ from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, ClassVar, Final
 
-from labrys.checkers._support.pace import paced
 from labrys.checkers.by_key import ByKey, Tally, seen_since_changed
 from labrys.checkers.history import Operation
 from labrys.checkers.models.collections import Counter as CounterModel
 from labrys.checkers.models.model import Action
 from labrys.checkers.proof import Fact, began, ended
+from labrys.checkers.support.pace import paced
 from labrys.checkers.text import json_text
 from labrys.checkers.verdict import CheckResult
 from labrys.checkers.wording import answered

@@ -3,7 +3,7 @@
 After Jepsen's set-full. An element is *known* from the moment its add was acknowledged or a read
 returned with it, whichever came first. What a read that began later lacks is lost, unless some read
 that has it may have come after that one: then it was only stale. At the level `eventual` the final
-reads have the last word: see `_eventual.convergence`.
+reads have the last word: see `checkers.eventual.convergence`.
 """
 
 from collections import Counter
@@ -13,14 +13,14 @@ from typing import Any, ClassVar, Final
 import msgspec
 
 from labrys.checkers import kinds
-from labrys.checkers._support.pace import paced
 from labrys.checkers.budget import Budget
 from labrys.checkers.by_key import LOST_AT, ByKey, Tally
-from labrys.checkers.counting._eventual import convergence, final_reads
+from labrys.checkers.eventual import convergence, final_reads
 from labrys.checkers.history import FOREVER, History, Operation
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import Fact, began, ended
 from labrys.checkers.run.quantiles import quantiles_ms
+from labrys.checkers.support.pace import paced
 from labrys.checkers.text import as_key, counted, told
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.checkers.wording import (

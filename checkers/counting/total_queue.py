@@ -11,11 +11,11 @@ from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final
 
 from labrys.checkers import kinds
-from labrys.checkers._support.pace import paced
 from labrys.checkers.by_key import LOST_AT, ByKey, Tally
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import began, ended
+from labrys.checkers.support.pace import paced
 from labrys.checkers.text import as_key, told
 from labrys.checkers.verdict import Cause, CheckResult, Verdict
 from labrys.checkers.wording import (

@@ -3,12 +3,12 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final
 
-from labrys.checkers._support.pace import paced
 from labrys.checkers.by_key import ByKey, Tally
 from labrys.checkers.history import Operation
 from labrys.checkers.models.effect import assert_had_effect
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import ended
+from labrys.checkers.support.pace import paced
 from labrys.checkers.text import as_key, json_text, told
 from labrys.checkers.verdict import CheckResult
 from labrys.checkers.wording import by, shortened

@@ -6,14 +6,14 @@ from pathlib import Path
 from typing import Final
 
 from labrys.checkers import kinds
-from labrys.checkers._support.causes import at_limit
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.checker import Limits
-from labrys.checkers.etcd._files import has_field
+from labrys.checkers.etcd.files import has_field
 from labrys.checkers.etcd.report import Undecided, clients, read_operations, read_watches
 from labrys.checkers.etcd.revisions import Call, Revisions
 from labrys.checkers.etcd.store import Wrong
 from labrys.checkers.etcd.watches import Watches
+from labrys.checkers.support.causes import at_limit
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict, vacuous
 

@@ -21,7 +21,7 @@ from msgspec.structs import replace
 
 from labrys.checkers.budget import Budget
 from labrys.checkers.checker import Limits
-from labrys.checkers.etcd._files import TOO_OLD, client_folders, objects, recorded_files
+from labrys.checkers.etcd.files import TOO_OLD, client_folders, objects, recorded_files
 from labrys.checkers.history import HistoryError
 
 _HASHED_BYTES_MIN: Final = 20

@@ -24,7 +24,7 @@ from typing import Final, NamedTuple
 
 from labrys.checkers.budget import Budget
 from labrys.checkers.checker import Limits
-from labrys.checkers.etcd._compactions import Compactions
+from labrys.checkers.etcd.compactions import Compactions
 from labrys.checkers.etcd.report import (
     Answer,
     Compact,

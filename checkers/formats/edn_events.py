@@ -2,9 +2,9 @@
 
 from typing import Any, Final
 
-from labrys.checkers.formats._records.kafka_fields import with_notes
 from labrys.checkers.formats.edn import read_recorded
 from labrys.checkers.formats.event import Events, events_of
+from labrys.checkers.formats.records.kafka_fields import with_notes
 
 _WORDS: Final = ("type", "process", "f")
 """Fields in which a keyword and a string are the same."""

@@ -8,7 +8,7 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from labrys.checkers.formats._records.layout import (
+from labrys.checkers.formats.records.layout import (
     IGNORE,
     USUAL,
     Layout,
@@ -64,9 +64,9 @@ def events_of(
 
     The records are events, or whole operations if the first is one. Raises `LineError`.
     """
-    from labrys.checkers.formats._records.event_records import events_in
-    from labrys.checkers.formats._records.records import Records
     from labrys.checkers.formats.intervals import _are_whole, _operations_in
+    from labrys.checkers.formats.records.event_records import events_in
+    from labrys.checkers.formats.records.records import Records
 
     records = Records(events, layout)
     return (_operations_in if _are_whole(records) else events_in)(records)._replace(torn=torn)
@@ -82,7 +82,7 @@ def op_of(fields: Mapping[str, Any], *, in_seconds: bool = False) -> Op:
     if "key" in known:
         known["key"] = key_text(known["key"])
     if "time" in known and (in_seconds or type(known["time"]) is not int):
-        from labrys.checkers.formats._records.times import nanoseconds
+        from labrys.checkers.formats.records.times import nanoseconds
 
         time = known["time"]
         known["time"] = nanoseconds(time, 1 if isinstance(time, str) else SECOND_NS)
@@ -96,7 +96,7 @@ def op_of(fields: Mapping[str, Any], *, in_seconds: bool = False) -> Op:
         hint = f"; the types are {', '.join(OpType)}" if "enum" in str(error) else ""
         raise ValueError(f"not a history event: {error}{hint}") from None
     if not _FIELDS.issuperset(fields):
-        from labrys.checkers.formats._records.event_records import assert_nothing_more
+        from labrys.checkers.formats.records.event_records import assert_nothing_more
 
         assert_nothing_more(dict(fields))
     return op
@@ -123,7 +123,7 @@ def _assert_ok_without_error(events: Events, *, are_remarks: bool = False) -> No
         op = events.ops[place]
         if op.type is not OpType.OK or op.process == NEMESIS or (are_remarks and op.f == "release"):
             continue
-        from labrys.checkers.formats._records.outcome import is_harmless_error
+        from labrys.checkers.formats.records.outcome import is_harmless_error
 
         if not is_harmless_error(word_of(op.error), is_remark=are_remarks):
             raise UnclearLine(

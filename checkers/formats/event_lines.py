@@ -11,13 +11,13 @@ from typing import IO, Any, Final, cast
 
 import msgspec
 
-from labrys.checkers.formats._packed import open_lines
-from labrys.checkers.formats._records.layout import USUAL, Layout
 from labrys.checkers.formats.json_events import is_cut_off, may_have_halves
+from labrys.checkers.formats.packed import open_lines
 from labrys.checkers.formats.read import read_any
+from labrys.checkers.formats.records.layout import USUAL, Layout
 from labrys.checkers.formats.text_file import GZIP
 from labrys.checkers.history import History, HistoryError
-from labrys.checkers.live.register import Unfit
+from labrys.checkers.long.register import Unfit
 from labrys.checkers.op import Op, OpDecoder
 
 _PIECE_BYTES: Final = 1 << 15

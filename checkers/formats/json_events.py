@@ -14,8 +14,8 @@ from typing import Any, Final, NoReturn, TypeAlias
 
 import msgspec
 
-from labrys.checkers.formats._records.layout import USUAL, Layout
 from labrys.checkers.formats.event import Events, _assert_ok_without_error, events_of, op_of
+from labrys.checkers.formats.records.layout import USUAL, Layout
 from labrys.checkers.formats.text_file import LineError, pieces_of
 from labrys.checkers.op import Op, OpDecoder, OpType
 
@@ -123,7 +123,7 @@ def _decoded(text: bytes) -> list[Op]:
         try:
             ops += decode(piece)
         except msgspec.ValidationError:
-            from labrys.checkers.formats._records.extra_fields import decoder_for
+            from labrys.checkers.formats.records.extra_fields import decoder_for
 
             decode = decoder_for(piece)
             ops += decode(piece)
@@ -218,7 +218,7 @@ def _only_array(value: Any) -> str | None:
     ]
     if not arrays:
         return None
-    from labrys.checkers.formats._records.plan import Plans
+    from labrys.checkers.formats.records.plan import Plans
 
     plan_of = Plans(USUAL).of
     try:

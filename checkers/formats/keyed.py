@@ -5,8 +5,8 @@ from typing import Any, Final
 
 import msgspec
 
-from labrys.checkers.formats._streaming.store import IN_MEMORY, Entry, Store
 from labrys.checkers.formats.event import Events, KeyNames
+from labrys.checkers.formats.streaming.store import IN_MEMORY, Entry, Store
 from labrys.checkers.formats.text_file import LineError
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.text import json_text

@@ -15,8 +15,8 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from labrys.checkers.formats._streaming.store import IN_MEMORY, Entry, Ranked, Store, clients_of
 from labrys.checkers.formats.event import Events, _is_transaction
+from labrys.checkers.formats.streaming.store import IN_MEMORY, Entry, Ranked, Store, clients_of
 from labrys.checkers.formats.text_file import LineError
 from labrys.checkers.formats.ties import _timed, are_tied, loosened
 from labrys.checkers.history import FOREVER, ORDER, UNTIMED, Doubt, History, HistoryError

@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from labrys.checkers.formats._records.layout import USUAL, Layout, UnclearLine, layout_of
 from labrys.checkers.formats.edn import read_recorded
 from labrys.checkers.formats.edn_events import plain_fields
 from labrys.checkers.formats.edn_lines import read_event_lines
@@ -27,6 +26,7 @@ from labrys.checkers.formats.jepsen_log import is_log, read_log
 from labrys.checkers.formats.json_events import _json_values, read_json
 from labrys.checkers.formats.keyed import by_value, is_keyed
 from labrys.checkers.formats.order import Arranged, arrange
+from labrys.checkers.formats.records.layout import USUAL, Layout, UnclearLine, layout_of
 from labrys.checkers.formats.sessions import format_of, read_dbcop, read_polysi
 from labrys.checkers.formats.text_file import (
     LineError,
@@ -127,7 +127,7 @@ def detect(path: str | Path) -> str:
         return "jsonl"
     if re.match(r"[\[({;#]", head):
         return "porcupine-kv" if _PORCUPINE.match(head) else "jepsen-edn"
-    from labrys.checkers.formats._records import table as _table
+    from labrys.checkers.formats.records import table as _table
 
     if (table := _table.format_of(head)) is not None:
         return table
@@ -152,7 +152,7 @@ def _read_text(text: bytes, form: str, layout: Layout = USUAL) -> Events:
         if form == "jsonl":
             return read_json(text, layout)
         if form in ("csv", "tsv"):
-            from labrys.checkers.formats._records.table import read_table
+            from labrys.checkers.formats.records.table import read_table
 
             return read_table(text, form, layout)
         return _FIXED[form](text) if form in _FIXED else _read_edn(text, layout)
@@ -175,9 +175,9 @@ def _long_numbers_refused(text: bytes) -> Iterator[None]:
 def _read_pairs(text: bytes, form: str, layout: Layout = USUAL) -> "tuple[_Pairs, Events] | None":
     """Return the whole operations of JSON or a table as they are written, and no events but what
     is known of them; None if the records are events. Raises `LineError`."""
-    from labrys.checkers.formats._records.records import Records
-    from labrys.checkers.formats._records.table import table_values
     from labrys.checkers.formats.intervals import _are_whole, _pairs_in
+    from labrys.checkers.formats.records.records import Records
+    from labrys.checkers.formats.records.table import table_values
 
     guesses: frozenset[str] = frozenset()
     values: Sequence[tuple[object, int]]
@@ -269,7 +269,7 @@ def _with_flags(error: UnclearLine, text: bytes, form: str, layout: Layout) -> L
 
 
 def _joined(files: Sequence[Events]) -> Events:
-    from labrys.checkers.formats._records.join import joined
+    from labrys.checkers.formats.records.join import joined
 
     return joined(
         [

@@ -12,7 +12,7 @@ from typing import TypeAlias
 
 import msgspec
 
-from labrys.checkers.formats._streaming.store import IN_MEMORY, Entry, Ranked, clients_of
+from labrys.checkers.formats.streaming.store import IN_MEMORY, Entry, Ranked, clients_of
 from labrys.checkers.op import Op, OpType
 
 Entries: TypeAlias = list[tuple[Op, int]]

@@ -12,13 +12,13 @@ from itertools import pairwise
 from typing import Any, ClassVar, Final, NamedTuple
 
 from labrys.checkers import kinds
-from labrys.checkers._support.pace import paced
 from labrys.checkers.by_key import LOST_AT, UNJUDGED, ByKey, Tally, seen_since_changed
 from labrys.checkers.history import Operation
 from labrys.checkers.models.effect import assert_had_effect
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import began, ended
 from labrys.checkers.run.errors import error_code
+from labrys.checkers.support.pace import paced
 from labrys.checkers.text import as_key, told
 from labrys.checkers.verdict import Cause, CheckResult, Verdict
 from labrys.checkers.wording import (

@@ -20,16 +20,16 @@ from operator import attrgetter
 from typing import Any, ClassVar, Final, NamedTuple
 
 from labrys.checkers import kinds
-from labrys.checkers._support.pace import paced
 from labrys.checkers.budget import Budget
 from labrys.checkers.by_key import LOST_AT, ByKey, Tally
-from labrys.checkers.guarantees._kafka import checker
-from labrys.checkers.guarantees._kafka.logs import PER_CLIENT, REAL_TIME, order_of
-from labrys.checkers.guarantees._kafka.steps import is_kafka
 from labrys.checkers.history import FOREVER, History, Operation
+from labrys.checkers.kafka import checker
+from labrys.checkers.kafka.logs import PER_CLIENT, REAL_TIME, order_of
+from labrys.checkers.kafka.steps import is_kafka
 from labrys.checkers.models.effect import assert_had_effect
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import Fact, began, ended
+from labrys.checkers.support.pace import paced
 from labrys.checkers.text import as_key, told
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 from labrys.checkers.wording import (

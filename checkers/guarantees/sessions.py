@@ -15,13 +15,13 @@ from itertools import pairwise
 from typing import Any, ClassVar, Final, NamedTuple
 
 from labrys.checkers import kinds
-from labrys.checkers._support.graph_order import shortest_way, sort_graph, spending
-from labrys.checkers._support.pace import paced
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.by_key import ByKey, Tally
 from labrys.checkers.history import Operation
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import Fact
+from labrys.checkers.support.graph_order import shortest_way, sort_graph, spending
+from labrys.checkers.support.pace import paced
 from labrys.checkers.text import as_key, told
 from labrys.checkers.verdict import Cause, CheckResult, Verdict
 from labrys.checkers.wording import (

@@ -15,14 +15,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from typing import Any, ClassVar, Final, NamedTuple
 
-from labrys.checkers._support.pace import paced
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.by_key import UNJUDGED, ByKey, Tally
-from labrys.checkers.guarantees._sqlite import Reference, TooLong
+from labrys.checkers.guarantees.sqlite import Reference, TooLong
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.models.effect import assert_had_effect
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import ended
+from labrys.checkers.support.pace import paced
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import Cause, CheckResult, Verdict
 from labrys.checkers.wording import answered, shortened, shown

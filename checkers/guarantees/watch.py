@@ -21,12 +21,12 @@ from typing import Any, ClassVar, Final, NamedTuple
 import msgspec
 
 from labrys.checkers import kinds
-from labrys.checkers._support.pace import paced
 from labrys.checkers.by_key import ByKey, Tally
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FINAL, FOREVER, History, Operation
 from labrys.checkers.models.model import wanted
 from labrys.checkers.proof import began, ended
+from labrys.checkers.support.pace import paced
 from labrys.checkers.text import as_key, json_text, told
 from labrys.checkers.verdict import Cause, CheckResult, Verdict
 from labrys.checkers.wording import began_at, by, client, ended_at

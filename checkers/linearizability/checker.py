@@ -7,10 +7,6 @@ from typing import Any, Final
 
 import msgspec
 
-from labrys.checkers._support.causes import main_cause
-from labrys.checkers._support.final_phases import FINAL_WRITES
-from labrys.checkers._support.long_words import without_long_words
-from labrys.checkers._support.own_model import GuardedModel, ModelError, guarded
 from labrys.checkers.budget import Budget, BudgetSpent, _Overdue
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FOREVER, History, HistoryError
@@ -24,11 +20,15 @@ from labrys.checkers.linearizability.headline import numbers_of, of_violation
 from labrys.checkers.linearizability.object_history import Subject, at, subjects
 from labrys.checkers.linearizability.search import Stuck, Survived
 from labrys.checkers.linearizability.subject_verdict import decide_subject
+from labrys.checkers.long.together import _stopped, hints, summed, those_that_count
 from labrys.checkers.models import MODELS
 from labrys.checkers.models.model import Model
+from labrys.checkers.models.own_model import GuardedModel, ModelError, guarded
 from labrys.checkers.models.versioned import assert_unversioned
+from labrys.checkers.support.causes import main_cause
+from labrys.checkers.support.final_phases import FINAL_WRITES
+from labrys.checkers.support.long_words import without_long_words
 from labrys.checkers.text import json_text
-from labrys.checkers.together import _stopped, hints, summed, those_that_count
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict, combine, vacuous
 
 _EXPLAINED_MAX: Final = 10

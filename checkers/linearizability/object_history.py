@@ -4,7 +4,6 @@ from collections.abc import Sequence
 from functools import cached_property
 
 from labrys.checkers import wording
-from labrys.checkers._support.narrating import Narrating, as_call
 from labrys.checkers.budget import Budget
 from labrys.checkers.history import Operation
 from labrys.checkers.linearizability.distinct.outcome import NotApplicable
@@ -12,6 +11,7 @@ from labrys.checkers.linearizability.register_search import Registers, RegisterS
 from labrys.checkers.linearizability.search import Search
 from labrys.checkers.linearizability.steps import Compiler, Steps
 from labrys.checkers.models.model import Model
+from labrys.checkers.models.narrating import Narrating, as_call
 from labrys.checkers.text import json_text
 
 

@@ -4,10 +4,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from labrys.checkers import kinds
-from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.proof import of_node
+from labrys.checkers.support.reads import reads_run
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 
 

@@ -6,13 +6,13 @@ other checker learns anything from it.
 
 from typing import Final
 
-from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import Operation, Phases
 from labrys.checkers.op import Op
 from labrys.checkers.proof import ended
 from labrys.checkers.run.errors import error_code
 from labrys.checkers.run.measure import Measure, Measuring
+from labrys.checkers.support.reads import reads_run
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.checkers.wording import place

@@ -7,15 +7,15 @@ from typing import Any, Final
 import msgspec
 
 from labrys.checkers import kinds
-from labrys.checkers._promises.promise import NOT_YET
-from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultStage
 from labrys.checkers.history import _OK, FINAL, HEAL, MAIN, Operation, Phases
-from labrys.checkers.run._facts.service import Service, service_in_words
-from labrys.checkers.run._facts.timeline import Traffic
+from labrys.checkers.promises.promise import NOT_YET
 from labrys.checkers.run.errors import _example, error_code, was_answered
+from labrys.checkers.run.facts.service import Service, service_in_words
+from labrys.checkers.run.facts.timeline import Traffic
 from labrys.checkers.run.measure import Measure, Measuring
+from labrys.checkers.support.reads import reads_run
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 from labrys.checkers.wording import began_at, on_node

@@ -3,11 +3,11 @@
 from collections.abc import Sequence
 from typing import Any, Final
 
-from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import REFUSED, FaultEvent, FaultStage
 from labrys.checkers.history import History
 from labrys.checkers.run.errors import _is_mistake
+from labrys.checkers.support.reads import reads_run
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 
 _OF_LEADER: Final = frozenset({"leader", "minority-with-leader", "minority-without-leader"})

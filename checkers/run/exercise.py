@@ -7,14 +7,14 @@ from typing import Any, Final
 
 import msgspec
 
-from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import _OK, MAIN, Operation, Phases
+from labrys.checkers.logs.skim import batches
 from labrys.checkers.op import Op
-from labrys.checkers.run._logs.skim import batches
 from labrys.checkers.run.errors import was_answered
 from labrys.checkers.run.measure import Measure, Measuring
+from labrys.checkers.support.reads import reads_run
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Verdict
 

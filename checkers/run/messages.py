@@ -13,10 +13,10 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import MAIN, Operation, Phases
 from labrys.checkers.run.measure import Measure, Measuring
+from labrys.checkers.support.reads import reads_run
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 

@@ -5,15 +5,15 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any, Final
 
-from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import _OK, MAIN, Operation, Phases
 from labrys.checkers.op import OpType
-from labrys.checkers.run._facts.calm import FaultPeriods
-from labrys.checkers.run._facts.latencies import Latencies
+from labrys.checkers.run.facts.calm import FaultPeriods
+from labrys.checkers.run.facts.latencies import Latencies
 from labrys.checkers.run.measure import Measure, Measuring
 from labrys.checkers.run.quantiles import Sample
+from labrys.checkers.support.reads import reads_run
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Verdict
 

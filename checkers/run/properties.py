@@ -16,11 +16,11 @@ from typing import Any, Final
 
 import msgspec
 
-from labrys.checkers._support.reads import reads_run
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
+from labrys.checkers.logs.skim import batches
 from labrys.checkers.proof import logged
-from labrys.checkers.run._logs.skim import batches
+from labrys.checkers.support.reads import reads_run
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 

@@ -7,8 +7,6 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from labrys.checkers._support.causes import at_limit
-from labrys.checkers._support.pace import unlimited
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.by_key import combined, of_key
 from labrys.checkers.checker import Evidence
@@ -17,13 +15,15 @@ from labrys.checkers.linearizability.decide import decide
 from labrys.checkers.linearizability.explain import explained
 from labrys.checkers.linearizability.object_history import subjects
 from labrys.checkers.linearizability.search import Stuck
+from labrys.checkers.long.together import those_that_count
 from labrys.checkers.models.transactional import Txn
-from labrys.checkers.together import those_that_count
+from labrys.checkers.support.causes import at_limit
+from labrys.checkers.support.pace import unlimited
 from labrys.checkers.transactions import list_append, rw_register
-from labrys.checkers.transactions._findings import _findings
-from labrys.checkers.transactions._inquiry import _Inquiry
 from labrys.checkers.transactions.dependencies import Graph
 from labrys.checkers.transactions.describe import Reason
+from labrys.checkers.transactions.findings import _findings
+from labrys.checkers.transactions.inquiry import _Inquiry
 from labrys.checkers.transactions.level_names import _level_named
 from labrys.checkers.transactions.levels import (
     LEVELS,

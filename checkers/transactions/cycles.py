@@ -12,9 +12,9 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from typing import Final, NamedTuple, TypeAlias
 
-from labrys.checkers._support.pace import polled
 from labrys.checkers.budget import Budget, BudgetSpent
-from labrys.checkers.transactions._components import _components
+from labrys.checkers.support.pace import polled
+from labrys.checkers.transactions.components import _components
 from labrys.checkers.transactions.dependencies import (
     PROCESS,
     REALTIME,

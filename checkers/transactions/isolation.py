@@ -11,9 +11,8 @@ from functools import cached_property
 from itertools import pairwise
 from typing import Final
 
-from labrys.checkers._support.pace import polled
 from labrys.checkers.budget import Budget, BudgetSpent
-from labrys.checkers.transactions._weak_levels import _WEAK, _form, _Precedence, _Visibility
+from labrys.checkers.support.pace import polled
 from labrys.checkers.transactions.cycles import Cycle
 from labrys.checkers.transactions.dependencies import (
     PROCESS,
@@ -29,6 +28,7 @@ from labrys.checkers.transactions.levels import PROCESS as PROCESS_FORM
 from labrys.checkers.transactions.levels import REALTIME as REALTIME_FORM
 from labrys.checkers.transactions.schedule import Schedule
 from labrys.checkers.transactions.version_order import Rule, Step, refute
+from labrys.checkers.transactions.weak_levels import _WEAK, _form, _Precedence, _Visibility
 
 SHORT_MAX = 40
 """Up to so many transactions, an order of versions is found as soon as one of transactions."""

@@ -16,8 +16,8 @@ from collections.abc import Iterable, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
-from labrys.checkers._support.pace import polled
 from labrys.checkers.budget import Budget
+from labrys.checkers.support.pace import polled
 from labrys.checkers.transactions.dependencies import Edge, Versions
 
 _MOVES_PER_TXN: Final = 4

@@ -24,8 +24,8 @@ from enum import Enum
 from itertools import pairwise
 from typing import Any, Final, NamedTuple
 
-from labrys.checkers._support.pace import polled
 from labrys.checkers.budget import Budget, BudgetSpent
+from labrys.checkers.support.pace import polled
 from labrys.checkers.transactions.dependencies import (
     PROCESS,
     REALTIME,

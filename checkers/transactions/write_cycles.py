@@ -9,17 +9,17 @@ there these edges are wr edges, whose cycles they forbid anyway.
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from labrys.checkers._support.causes import at_limit
-from labrys.checkers._support.pace import polled
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FOREVER, History
+from labrys.checkers.support.causes import at_limit
+from labrys.checkers.support.pace import polled
 from labrys.checkers.text import as_key, counted, told
-from labrys.checkers.transactions._findings import _findings
-from labrys.checkers.transactions._weak_levels import _Precedence
 from labrys.checkers.transactions.dependencies import WW, Edge, Graph, Why
+from labrys.checkers.transactions.findings import _findings
 from labrys.checkers.transactions.rw_register import _UPDATES, _versions_of
 from labrys.checkers.transactions.txn import READS, Micro, collect
+from labrys.checkers.transactions.weak_levels import _Precedence
 from labrys.checkers.verdict import CheckResult, Verdict
 
 

@@ -16,12 +16,12 @@ from typing import Any, Final, Protocol
 
 import msgspec
 
-from labrys.checkers._responses.calls import Call
 from labrys.checkers.op import Op, OpType
+from labrys.checkers.responses.calls import Call
 from labrys.checkers.run.errors import _BAD_COMPLETION, ANSWERS
-from labrys.control._own_errors.watch import report_if_own
-from labrys.control._transcript.traffic import current_process
-from labrys.control.systems.own_file import in_words
+from labrys.control.base.own_errors.watch import report_if_own
+from labrys.control.base.transcript.traffic import current_process
+from labrys.control.systems.user_code.own_file import in_words
 from labrys.workloads.client import (
     REFUSALS,
     Client,

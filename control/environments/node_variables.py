@@ -10,8 +10,8 @@ from contextlib import contextmanager
 from functools import cache
 from typing import Final
 
-from labrys.control._secrets import variables
-from labrys.control._secrets.credentials import is_secret_name
+from labrys.control.base.secrets import variables
+from labrys.control.base.secrets.credentials import is_secret_name
 
 _OF_ANY_PROGRAM: Final = re.compile(
     r"HOME|USER|LOGNAME|TMPDIR|TZ|LANG|LANGUAGE|LC_\w+|LOCALE_ARCHIVE|XDG_[A-Z]+_HOME"

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Mapping
 from pathlib import Path
 
-from labrys.control._host import relaunched
+from labrys.control.base.host import relaunched
 
 _MOUNTED_HOSTNAME = re.compile(r"containers/([0-9a-f]{64})(?:/userdata)?/hostname /etc/hostname ")
 OWNER = "labrys.owner"

@@ -14,7 +14,7 @@ from typing import NamedTuple, Protocol
 
 import msgspec
 
-from labrys.checkers.run._logs.marks import ASSERTIONS, ENDED, GRACE_S, STARTED, read_end
+from labrys.checkers.logs.marks import ASSERTIONS, ENDED, GRACE_S, STARTED, read_end
 from labrys.checkers.run.properties import VARIABLE
 from labrys.control.environments import process
 from labrys.control.environments.base import Environment, check

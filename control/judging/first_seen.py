@@ -5,12 +5,12 @@ from typing import Final
 
 from labrys.checkers.checker import Limits
 from labrys.checkers.history import History
-from labrys.checkers.live.long_history import LongHistory
+from labrys.checkers.long.long_history import LongHistory
 from labrys.checkers.run.agreement import Agreement
 from labrys.checkers.run.raft_log import RaftLog
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.judging.judge import judge_history, main_checker
-from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 
 HISTORY: Final = "history"

@@ -4,11 +4,9 @@ import random
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final
 
+from labrys.control.base.node_names import by_role
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
-from labrys.control.nemesis import targets
-from labrys.control.nemesis._targeting import target_words
-from labrys.control.nemesis._targeting.target_words import Target
 from labrys.control.nemesis.package import (
     FaultPackage,
     Options,
@@ -17,10 +15,12 @@ from labrys.control.nemesis.package import (
     deal,
     only,
 )
-from labrys.control.node_names import by_role
-from labrys.control.systems._roles.stack import Stack
+from labrys.control.nemesis.targets import nodes as targets
+from labrys.control.nemesis.targets import target_words
+from labrys.control.nemesis.targets.target_words import Target
 from labrys.control.systems.base import System
-from labrys.control.systems.role import Role
+from labrys.control.systems.roles.role import Role
+from labrys.control.systems.roles.stack import Stack
 
 GROUPS: Final = (
     ("leader",),

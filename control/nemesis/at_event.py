@@ -4,9 +4,9 @@ from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from labrys.control.environments.base import Environment
-from labrys.control.nemesis._timing.events import CALL, EventOptions
-from labrys.control.nemesis._timing.waiting import WaitingFault
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
+from labrys.control.nemesis.events.events import CALL, EventOptions
+from labrys.control.nemesis.events.waiting import WaitingFault
 from labrys.control.systems.base import System
 
 

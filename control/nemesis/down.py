@@ -8,7 +8,7 @@ here. If several faults keep a node down, the last undo starts it.
 import threading
 from collections.abc import Callable
 
-from labrys.control.nemesis._routine.supervising import Supervising
+from labrys.control.nemesis.supervising import Supervising
 
 
 class DownNodes:

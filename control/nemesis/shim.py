@@ -13,10 +13,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from labrys.control.base.temporary import temporary_folder
 from labrys.control.environments.scripts import search_path
 from labrys.control.errors import MachineError
-from labrys.control.nemesis._compiled import cached
-from labrys.control.temporary import temporary_folder
+from labrys.control.nemesis.compiled import cached
 
 _CLOCKS: Final = Path(__file__).with_name("clocks")
 _FIX: Final = "(apt install gcc libc6-dev)"

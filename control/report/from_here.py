@@ -6,10 +6,10 @@ from typing import Final
 
 import msgspec
 
-from labrys.control.spec._project import places
+from labrys.control.spec.project import places
 from labrys.control.store.run_files import RunFiles
 from labrys.control.store.run_state import SPEC
-from labrys.control.systems.file_names import as_typed, split
+from labrys.control.systems.user_code.file_names import as_typed, split
 
 _FILES: Final = {"--system": "system", "--workload": "workload", "--compose": "compose"}
 """Flags that may name a file, and their fields in a spec."""

@@ -6,7 +6,7 @@ from typing import Any, Final
 import msgspec
 
 from labrys.checkers.op import OpType
-from labrys.control.node_names import by_role
+from labrys.control.base.node_names import by_role
 
 VALUE_CHARS_MAX: Final = 160
 """Longer values are cut, and end in an ellipsis."""

@@ -9,7 +9,7 @@ from typing import Final
 
 import msgspec
 
-from labrys.checkers.run._facts.notes import Note
+from labrys.checkers.run.facts.notes import Note
 from labrys.checkers.verdict import Verdict
 from labrys.control.report.anomaly import Anomaly
 

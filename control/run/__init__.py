@@ -1,1 +1,1 @@
-"""`labrys test`: one run, from the spec to the verdict."""
+"""One run, from the scenario to the verdict."""

@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import Any, Final
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.fingerprint import fingerprint
-from labrys.control.spec._project.tested import Tested, read_tested
-from labrys.control.store._provenance.record import record_of
+from labrys.control.base.fingerprint import fingerprint
+from labrys.control.spec.project.tested import Tested, read_tested
+from labrys.control.store.provenance.record import record_of
 from labrys.control.store.run_directory import RunDirectory
 from labrys.node.storage.version import RELEASE
 

@@ -7,14 +7,14 @@ from pathlib import Path
 from signal import SIGKILL, SIGSTOP, SIGTERM
 from typing import Any, Final, Generic, Protocol, TypeVar
 
-from labrys.checkers.run._logs.marks import GRACE_S, KILLED, STARTED, STOPPING, End, is_orderly
+from labrys.checkers.logs.marks import GRACE_S, KILLED, STARTED, STOPPING, End, is_orderly
 from labrys.control.environments.process import State
-from labrys.control.sim._inspection.debugging import Session
 from labrys.control.sim.clock import EPOCH_MS, Clock
 from labrys.control.sim.cpu import Cpu
+from labrys.control.sim.inspection.debugging import Session
 from labrys.control.sim.simulator import MS_NS, SECOND_NS, Signal, World
-from labrys.control.store._files.inspection import Inspection, Thread
-from labrys.control.store._files.trace import Kind
+from labrys.control.store.files.inspection import Inspection, Thread
+from labrys.control.store.files.trace import Kind
 
 MIB: Final = 1 << 20
 HOG_NS_PER_MIB: Final = MS_NS
@@ -259,5 +259,5 @@ class BaseMachine(ABC, Generic[ProcessT]):
         raise NotImplementedError
 
     def keep_names(self, names: str) -> None:
-        """Set which names of files survive a power failure; see `labrys.control.disks.volume`."""
+        """Set which names of files survive a power failure; see `nemesis.disks.volume`."""
         raise NotImplementedError

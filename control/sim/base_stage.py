@@ -11,17 +11,17 @@ from contextvars import ContextVar
 from datetime import UTC, datetime
 from typing import Any, Final
 
+from labrys.control.base.node_names import by_role
 from labrys.control.clients.worker import Crew
 from labrys.control.environments.base import Environment, side_by_side
-from labrys.control.nemesis._routine.age import Age
-from labrys.control.node_names import by_role
-from labrys.control.report._wording.progress import Routine
-from labrys.control.sim._fence import fenced
+from labrys.control.nemesis.faults.age import Age
+from labrys.control.report.terminal.progress import Routine
 from labrys.control.sim.base_environment import simulated
 from labrys.control.sim.clock import EPOCH_MS
+from labrys.control.sim.fence import fenced
 from labrys.control.sim.simulator import SECOND_NS, World
 from labrys.control.sim.worker_pool import GreenletCrew
-from labrys.control.spec._scenario import set_up
+from labrys.control.spec.scenario import set_up
 from labrys.control.spec.spec import Spec
 from labrys.reaching import REACHED
 

@@ -1,7 +1,7 @@
 """Faults of a simulated disk: operations fail, or wait.
 
 The modes and the operations they affect are those of the real faulty disk
-(`labrys.control.disks.fuse`). An operation that waits blocks the greenlet that called it.
+(`labrys.control.nemesis.disks.fuse`). An operation that waits blocks the greenlet that called it.
 """
 
 import errno
@@ -9,7 +9,7 @@ import os
 from collections.abc import Mapping
 from typing import Any, Final, Protocol
 
-from labrys.control.disks import fuse
+from labrys.control.nemesis.disks import fuse
 from labrys.control.sim.simulator import SECOND_NS, Signal, World
 
 _KINDS: Final[Mapping[str, frozenset[str]]] = {

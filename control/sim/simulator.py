@@ -19,12 +19,12 @@ from typing import Any, Final
 
 import greenlet
 
-from labrys.control._own_errors.watch import report
-from labrys.control._transcript.traffic import Traffic
+from labrys.control.base.own_errors.watch import report
+from labrys.control.base.transcript.traffic import Traffic
 from labrys.control.errors import InternalError
-from labrys.control.sim._inspection.tracer import Tracer
+from labrys.control.sim.inspection.tracer import Tracer
 from labrys.control.spec.spec import stream
-from labrys.control.store._files.transcript import PowerFailure
+from labrys.control.store.files.transcript import PowerFailure
 
 SECOND_NS: Final = 1_000_000_000
 _POWER_FAILURES_MAX: Final = 50

@@ -13,7 +13,7 @@ WAIT_NS: Final = SECOND_NS
 class Line:
     """A slow link: it sends packets one after the other, and drops them when its queue is full.
 
-    The real one is described in `labrys.control.nemesis.network.bandwidth`.
+    The real one is described in `labrys.control.nemesis.faults.bandwidth`.
     """
 
     def __init__(self, bits_s: float) -> None:

@@ -8,8 +8,8 @@ from typing import Any, ClassVar, Final
 import yaml
 
 from labrys.checkers.formats.text_file import in_utf8, not_utf8
+from labrys.control.base.given_file import given_file
 from labrys.control.errors import UsageError
-from labrys.control.given_file import given_file
 
 _MIB_MAX: Final = 64
 _NO_BREAK_SPACE: Final = "\N{NO-BREAK SPACE}"

@@ -11,15 +11,15 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
-from labrys.checkers.run._logs.marks import GAP
-from labrys.control._secrets import masking
-from labrys.control._secrets.found import Found
-from labrys.control.store._files import originals
-from labrys.control.store._files.masked import logs_in
-from labrys.control.store._files.masked_logs import store_logs
+from labrys.checkers.logs.marks import GAP
+from labrys.control.base.secrets import masking
+from labrys.control.base.secrets.found import Found
+from labrys.control.base.stored_file import detach
+from labrys.control.base.temporary import MEMORY, folders_for, on_disk, temporary_folder
+from labrys.control.store.files import originals
+from labrys.control.store.files.masked import logs_in
+from labrys.control.store.files.masked_logs import store_logs
 from labrys.control.store.run_state import made_by
-from labrys.control.stored_file import detach
-from labrys.control.temporary import MEMORY, folders_for, on_disk, temporary_folder
 
 PURPOSE: Final = "credentials"
 _FILE: Final = "credentials.jsonl"

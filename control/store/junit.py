@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labrys.checkers.verdict import CheckResult, Verdict
-from labrys.control._secrets.masking import masked
+from labrys.control.base.secrets.masking import masked
 
 _OUTPUT_CHARS_MAX = 8192
 

@@ -6,12 +6,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from labrys.checkers._support.ranking import in_ranked_order
+from labrys.checkers.support.ranking import in_ranked_order
 from labrys.checkers.verdict import CheckResult, Verdict, conclude_verdict
-from labrys.control.store._earlier import migrated, migrated_outage
-from labrys.control.store._files.masked_results import masked_results
-from labrys.control.store._files.samples import Amount
-from labrys.control.store._load import Load
+from labrys.control.store.earlier import migrated, migrated_outage
+from labrys.control.store.files.masked_results import masked_results
+from labrys.control.store.files.samples import Amount
+from labrys.control.store.load import Load
 
 if TYPE_CHECKING:
     from labrys.control.spec.spec import Spec
@@ -94,7 +94,7 @@ class Results(msgspec.Struct, frozen=True):
         `fields` are those that do not follow from the spec.
         """
         # Imported here, because a reader needs neither.
-        from labrys.control.fingerprint import fingerprint
+        from labrys.control.base.fingerprint import fingerprint
         from labrys.node.storage.version import RELEASE
 
         return cls(

@@ -16,18 +16,18 @@ import msgspec
 import yaml
 
 from labrys.checkers.fault import FaultEvent
-from labrys.checkers.formats._packed import stored_path
+from labrys.checkers.formats.packed import stored_path
 from labrys.checkers.formats.text_file import pieces_of
-from labrys.checkers.live._large.pairing import numbered
-from labrys.checkers.live.long_history import LongHistory, is_long
+from labrys.checkers.long.long_history import LongHistory, is_long
+from labrys.checkers.long.pairing import numbered
 from labrys.checkers.op import Op, OpDecoder
 from labrys.checkers.verdict import Verdict
-from labrys.control.spec._project.tested import TESTED, read_tested
+from labrys.control.base.stored_file import read_stored, versions
+from labrys.control.spec.project.tested import TESTED, read_tested
 from labrys.control.spec.yaml_file import load_yaml
 from labrys.control.store import run_state
-from labrys.control.store.log_times import Bend, bends, straightened
+from labrys.control.store.files.log_times import Bend, bends, straightened
 from labrys.control.store.results import Results
-from labrys.control.stored_file import read_stored, versions
 
 T = TypeVar("T")
 

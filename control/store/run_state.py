@@ -5,8 +5,8 @@ import re
 from pathlib import Path
 from typing import Final
 
-from labrys.checkers.formats._packed import packed_path
-from labrys.control.stored_file import is_locked
+from labrys.checkers.formats.packed import packed_path
+from labrys.control.base.stored_file import is_locked
 
 HISTORY: Final = "history.jsonl"
 SPEC: Final = "test.yaml"

@@ -7,10 +7,10 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.suite._bugs import Bug, bugs_of
-from labrys.control.suite._trends.limits import unchecked_sentences
-from labrys.control.suite._trends.usual import sentences
+from labrys.control.suite.bugs import Bug, bugs_of
 from labrys.control.suite.summary import Summary
+from labrys.control.suite.trends.limits import unchecked_sentences
+from labrys.control.suite.trends.usual import sentences
 
 SHOWN_MAX: Final = 10
 """The number of annotations of one kind that GitHub shows for a step."""

@@ -12,15 +12,15 @@ import msgspec
 
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import Verdict
-from labrys.control.suite._bugs import bugs_of, facts_of
-from labrys.control.suite._news import news
-from labrys.control.suite._trends.table import main_figures
 from labrys.control.suite.annotations import annotations
+from labrys.control.suite.bugs import bugs_of, facts_of
 from labrys.control.suite.cells import Cell
 from labrys.control.suite.expectation import table_lines
 from labrys.control.suite.markdown import BYTES_MAX, markdown
+from labrys.control.suite.news import news
 from labrys.control.suite.plan import Shard
 from labrys.control.suite.summary import Result, Summary
+from labrys.control.suite.trends.table import main_figures
 from labrys.control.suite.writing import INDEX
 
 CHANGES_TOLD_MAX: Final = 20

@@ -10,11 +10,11 @@ import click
 import msgspec
 
 from labrys.checkers.verdict import EXIT_CODES, Verdict, combine
+from labrys.control.base.interruption import Interruption
 from labrys.control.environments import registry as environments
 from labrys.control.errors import EXIT_INTERRUPTED, UsageError
-from labrys.control.interruption import Interruption
-from labrys.control.run.attempt import Ended, run_forked
-from labrys.control.run.command import without_impossible
+from labrys.control.experiments.attempt import Ended, run_forked
+from labrys.control.experiments.single import without_impossible
 from labrys.control.spec.faults_notation import in_one_line
 from labrys.control.spec.spec import Spec, resolve
 

@@ -11,13 +11,13 @@ from typing import Any, Final
 
 from labrys.checkers.verdict import WORST_FIRST, Verdict
 from labrys.control.report.page import asset, csp_hash
-from labrys.control.suite._bugs import bugs_of
-from labrys.control.suite._news import news
-from labrys.control.suite._trends import charts
-from labrys.control.suite._trends.nights import Remembered
-from labrys.control.suite._trends.table import main_figures
+from labrys.control.suite.bugs import bugs_of
 from labrys.control.suite.expectation import HEADS
+from labrys.control.suite.news import news
 from labrys.control.suite.summary import Summary, grid
+from labrys.control.suite.trends import charts
+from labrys.control.suite.trends.nights import Remembered
+from labrys.control.suite.trends.table import main_figures
 
 MARKS: Final = {
     Verdict.INVALID: "✗",

@@ -5,21 +5,21 @@ from importlib import import_module
 from typing import Any, Final, NamedTuple
 
 from labrys.checkers.models.model import Model
-from labrys.control.choices import check_choice
-from labrys.control.environments._backends.table import RAFTKV
+from labrys.control.base.choices import check_choice
+from labrys.control.environments.backends import RAFTKV
 from labrys.control.errors import UsageError
-from labrys.control.systems import own_file
-from labrys.control.systems._clients.promises import clients_of
-from labrys.control.systems._hosting.system import faults_of_host, with_hosting
-from labrys.control.systems._programs.run_code import stand_ins
-from labrys.control.systems._roles.stack import classes_of, stacked
-from labrys.control.systems._stale_reads import asks_too_much
-from labrys.control.systems.file_names import is_file, short_name, split
-from labrys.control.systems.own_fault import Fault, name_of
+from labrys.control.systems.clients.promises import clients_of
+from labrys.control.systems.hosting.system import faults_of_host, with_hosting
 from labrys.control.systems.process_system import ProcessSystem
-from labrys.workloads._promises.workload import PromiseWorkload
-from labrys.workloads._responses.choice import as_its_original
+from labrys.control.systems.roles.stack import classes_of, stacked
+from labrys.control.systems.stale_reads import asks_too_much
+from labrys.control.systems.user_code import own_file
+from labrys.control.systems.user_code.file_names import is_file, short_name, split
+from labrys.control.systems.user_code.own_fault import Fault, name_of
+from labrys.control.systems.user_code.run_code import stand_ins
+from labrys.workloads.promises.workload import PromiseWorkload
 from labrys.workloads.registry import WORKLOADS
+from labrys.workloads.responses.choice import as_its_original
 from labrys.workloads.workload import Workload
 
 SIMULATED: Final = RAFTKV
@@ -84,7 +84,7 @@ class _Operation(NamedTuple):
 
 
 _OPERATIONS: Final = {
-    "etcd": _Operation(("membership",), True, "labrys.control.systems.builtin._etcd"),
+    "etcd": _Operation(("membership",), True, "labrys.control.systems.builtin.etcd_revisions"),
     "nats": _Operation(("membership",)),
 }
 
@@ -92,7 +92,7 @@ _ON_OWN_SOCKETS: Final = frozenset(
     {"consul", "dqlite", "etcd", "goraft", "mongodb", "nats", "pysyncobj", "raftkv"}
     | {"redis", "valkey"}
 )
-"""The systems whose clients wait only through `labrys.workloads._network.sockets`."""
+"""The systems whose clients wait only through `labrys.workloads.network.sockets`."""
 
 
 def find_system(name: str) -> type[ProcessSystem]:

@@ -5,7 +5,7 @@ from typing import Final
 
 import msgspec
 
-from labrys.checkers.formats._packed import open_lines
+from labrys.checkers.formats.packed import open_lines
 
 READ_BYTES_MAX: Final = 16 << 20
 """Of one look; the next one goes on from there."""

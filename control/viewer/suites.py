@@ -9,13 +9,13 @@ import msgspec
 
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import Verdict
+from labrys.control.base.stored_file import versions
 from labrys.control.spec.spec import NAME
-from labrys.control.stored_file import versions
-from labrys.control.suite._earlier import stored_nights, whole_nights
-from labrys.control.suite._trends.nights import Remembered, commit_text
 from labrys.control.suite.changes import EARLIER_MAX
+from labrys.control.suite.earlier import stored_nights, whole_nights
 from labrys.control.suite.running import SUITES
 from labrys.control.suite.summary import counts_text
+from labrys.control.suite.trends.nights import Remembered, commit_text
 from labrys.control.suite.writing import INDEX, SUMMARY
 
 SHOWN_MAX: Final = 20

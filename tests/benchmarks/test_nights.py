@@ -7,8 +7,8 @@ from benchmarks.nights._projects import catalogue
 from benchmarks.nights._real_processes import _row
 from benchmarks.nights._regressions import _names_the_cause
 
-from labrys.control.judging._failures.names import LABEL, RACE
-from labrys.control.store._files.real_tries import RealTries, RealTry
+from labrys.control.judging.failures.names import LABEL, RACE
+from labrys.control.store.files.real_tries import RealTries, RealTry
 
 CATALOGUE = catalogue()
 

@@ -2,7 +2,7 @@
 
 from benchmarks.real_hunts import Hunted, bugs, first_seed, summary
 
-from labrys.control.hunt._strategies.table import lap_and_place
+from labrys.control.hunt.strategies.table import lap_and_place
 
 
 def test_each_bug_is_in_one_half_and_begins_a_lap_of_its_own():

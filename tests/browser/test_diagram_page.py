@@ -7,8 +7,8 @@ from playwright.sync_api import Page, expect
 from tests.browser.reading import opened
 from tests.control.report import anomaly_runs
 
-from labrys.control.report._diagram.page import diagram_page
-from labrys.control.report._diagram.rows import Diagram, Row, Span
+from labrys.control.report.diagram.page import diagram_page
+from labrys.control.report.diagram.rows import Diagram, Row, Span
 from labrys.control.report.page import write_report
 
 MARKUP = "</script><img src=x onerror=alert(1)>"

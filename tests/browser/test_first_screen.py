@@ -13,7 +13,7 @@ from tests.control.report.anomaly_runs import MS, write_run
 from tests.control.report.report_runs import make_run
 
 from labrys.control.report.page import write_report
-from labrys.control.store._files.roles import RoleChange, append_roles
+from labrys.control.store.files.roles import RoleChange, append_roles
 
 WIDTH, HEIGHT = 1440, 900
 DRAWN = """(strip) => {

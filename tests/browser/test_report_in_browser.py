@@ -10,8 +10,8 @@ from tests.browser.reading import colours, opened, picture, place, settle, timel
 from tests.control.report.report_runs import HOSTILE, RECHECK, RERUN, make_run
 
 from labrys.control.report.page import write_report
-from labrys.control.store._files.resources import RESOURCES, Usage
-from labrys.control.store._files.samples import append_sample
+from labrys.control.store.files.resources import RESOURCES, Usage
+from labrys.control.store.files.samples import append_sample
 
 STALE_READ = 2409
 """Index of the read that fits nowhere, in the run of 1,200 operations and five more."""

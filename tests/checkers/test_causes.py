@@ -5,7 +5,7 @@ from pathlib import Path
 
 import msgspec
 
-from labrys.checkers._support.causes import main_cause
+from labrys.checkers.support.causes import main_cause
 from labrys.checkers.verdict import Cause, CheckResult, Verdict, vacuous
 from labrys.control.store.results import Results
 

@@ -8,7 +8,7 @@ from tests.checkers.written import judged
 from labrys.checkers.catalogue import checker_for
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FINAL, HEAL, PHASE, History
-from labrys.checkers.live._large.portions import portions
+from labrys.checkers.long.portions import portions
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.verdict import Verdict
 

@@ -3,11 +3,11 @@
 import msgspec
 import pytest
 
-from labrys.checkers._promises.kept import Promises
-from labrys.checkers._promises.promise import NOT_YET, Kind, Method, Promise
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FINAL, MAIN, PHASE, RETURNED, History
 from labrys.checkers.op import NEMESIS, Op, OpType
+from labrys.checkers.promises.kept import Promises
+from labrys.checkers.promises.promise import NOT_YET, Kind, Method, Promise
 
 PROMISE = Promise(
     {

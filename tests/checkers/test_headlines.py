@@ -16,10 +16,10 @@ from labrys.checkers.linearizability.decide import decide
 from labrys.checkers.linearizability.headline import headline
 from labrys.checkers.linearizability.object_history import subjects
 from labrys.checkers.linearizability.search import Stuck
+from labrys.checkers.logs.checker import LogPatterns
 from labrys.checkers.models import CasRegister
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.agreement import Agreement
-from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.run.raft_log import RaftLog
 from labrys.checkers.verdict import Finding, Verdict
 

@@ -11,12 +11,12 @@ from msgspec.structs import replace
 
 from labrys.checkers.catalogue import checker_for
 from labrys.checkers.checker import Checker, Evidence
-from labrys.checkers.counting._eventual.stable_latency import StableLatency
+from labrys.checkers.eventual.stable_latency import StableLatency
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.transactions.write_cycles import WriteCycles
 from labrys.checkers.verdict import CheckResult, Verdict
-from labrys.workloads._eventual.owed import OwedSum
+from labrys.workloads.eventual.owed import OwedSum
 
 MS = 1_000_000
 Done = tuple[Any, ...]

@@ -6,12 +6,12 @@ import tracemalloc
 import msgspec
 import pytest
 
-from labrys.checkers._promises.kept import Promises
-from labrys.checkers._promises.promise import Kind, Method, Promise
-from labrys.checkers._support import shelf
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import RETURNED, History, Operation, Phases
 from labrys.checkers.op import Op, OpType
+from labrys.checkers.promises.kept import Promises
+from labrys.checkers.promises.promise import Kind, Method, Promise
+from labrys.checkers.support import shelf
 
 PROMISE = Promise(
     {

@@ -2,7 +2,7 @@
 
 import pytest
 
-from labrys.checkers._support.ranking import in_ranked_order, ranked_findings
+from labrys.checkers.support.ranking import in_ranked_order, ranked_findings
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 
 

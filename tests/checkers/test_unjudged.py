@@ -11,7 +11,7 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.run.properties import Properties, has_properties
 from labrys.checkers.verdict import CheckResult, Verdict
-from labrys.control.store.log_lines import log_lines
+from labrys.control.store.files.log_lines import log_lines
 
 VALID, INVALID, UNKNOWN = Verdict.VALID, Verdict.INVALID, Verdict.UNKNOWN
 

@@ -6,9 +6,9 @@ from pathlib import Path
 
 from tests import needs
 
-from labrys.control.environments.docker import compose
+from labrys.control.environments.docker.containers import compose
 from labrys.control.errors import MachineError
-from labrys.control.systems import packages
+from labrys.control.systems.install import packages
 
 _PACKAGE = "docker-compose=2.40.1"
 _LINK = Path(sys.prefix, "compose", "docker-compose")

@@ -8,7 +8,7 @@ import pytest
 from tests import needs
 
 from labrys.control.environments.docker.node_image import ensure_image
-from labrys.control.systems import packages
+from labrys.control.systems.install import packages
 
 
 @cache

@@ -9,7 +9,7 @@ import sys
 
 import pytest
 from tests.containers.own_cluster import docker
-from tests.control.commands.test_restricted_machines import LIKE_MACOS
+from tests.control.cli.test_restricted_machines import LIKE_MACOS
 from tests.whole_runs import eventually
 
 pytestmark = pytest.mark.xdist_group("control container")

@@ -9,8 +9,8 @@ from docker import APIClient
 from tests.containers.own_cluster import docker
 
 from labrys.control.environments import wheels
-from labrys.control.environments.docker import engine, from_image, node_image
-from labrys.control.environments.docker._containers import log_options
+from labrys.control.environments.docker import engine, node_image
+from labrys.control.environments.docker.containers import from_image, log_options
 
 
 @pytest.fixture

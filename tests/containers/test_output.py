@@ -3,9 +3,9 @@
 import pytest
 from tests.whole_runs import eventually
 
-from labrys.checkers.run._logs.marks import GAP, STARTED
+from labrys.checkers.logs.marks import GAP, STARTED
 from labrys.control.environments.docker import engine
-from labrys.control.environments.docker.container import Program
+from labrys.control.environments.docker.containers.container import Program
 from labrys.control.environments.process import State
 
 LINES = 20_000

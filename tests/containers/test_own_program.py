@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from tests.whole_runs import labrys
 
-from labrys.control.systems._programs import libraries, loaders
+from labrys.control.systems.install import libraries, loaders
 
 SOURCES = {
     "inner.c": "int inner(void) { return 0; }",

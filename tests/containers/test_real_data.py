@@ -12,10 +12,10 @@ import pytest
 from tests.containers.compose_command import needed
 from tests.containers.own_cluster import docker
 
-from labrys.control.environments.docker.from_image import ImagesEnvironment
-from labrys.control.environments.docker.user_cluster import ContainersEnvironment
+from labrys.control.environments.docker.containers.from_image import ImagesEnvironment
+from labrys.control.environments.docker.containers.user_cluster import ContainersEnvironment
 from labrys.control.errors import UsageError
-from labrys.control.spec.compose_file import cluster_of
+from labrys.control.spec.compose.file import cluster_of
 from labrys.control.spec.spec import Spec
 
 PLACES = ("copied", "bound", "shared")

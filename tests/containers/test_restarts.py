@@ -3,10 +3,10 @@
 from tests.containers.compose_command import needed
 from tests.whole_runs import eventually
 
-from labrys.checkers.run._logs.marks import ENDED, read_end
-from labrys.control.environments.docker.discovery import Cluster
-from labrys.control.environments.docker.from_image import ImagesEnvironment
-from labrys.control.environments.docker.user_cluster import ContainersEnvironment
+from labrys.checkers.logs.marks import ENDED, read_end
+from labrys.control.environments.docker.containers.discovery import Cluster
+from labrys.control.environments.docker.containers.from_image import ImagesEnvironment
+from labrys.control.environments.docker.containers.user_cluster import ContainersEnvironment
 from labrys.control.nemesis import shim
 
 CRASHES = """

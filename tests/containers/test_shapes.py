@@ -19,13 +19,13 @@ from tests.containers.own_cluster import docker
 from tests.whole_runs import eventually
 
 import labrys
-from labrys.control._compose import contents
 from labrys.control.errors import ClusterError, UsageError
 from labrys.control.nemesis.network.iptables import IptablesNet
 from labrys.control.nemesis.network.net import Delay, Drop, Flap, Lose
-from labrys.control.spec.compose_file import cluster_of
+from labrys.control.spec.compose import contents
+from labrys.control.spec.compose.file import cluster_of
 from labrys.control.spec.spec import Spec
-from labrys.control.systems import packages
+from labrys.control.systems.install import packages
 
 SHAPES = Path(__file__).with_name("shapes")
 ALL = sorted(file.parent.name for file in SHAPES.glob("*/*compose.y*ml"))

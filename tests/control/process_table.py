@@ -8,7 +8,7 @@ from pathlib import Path
 
 from tests.whole_runs import LABRYS, eventually
 
-from labrys.control.forking import _is_running
+from labrys.control.base.forking import _is_running
 
 
 def family(pid: int) -> list[int]:

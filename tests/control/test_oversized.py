@@ -10,10 +10,10 @@ import pytest
 from labrys.checkers.formats.read import read_any
 from labrys.checkers.history import HistoryError
 from labrys.control.errors import UsageError
-from labrys.control.spec._project.sources import SOURCES, names_in
-from labrys.control.spec.project import project_defaults
+from labrys.control.spec.project.project import project_defaults
+from labrys.control.spec.project.sources import SOURCES, names_in
 from labrys.control.spec.yaml_file import yaml_value
-from labrys.control.store._files.digests import DIGESTS, read_digests
+from labrys.control.store.files.digests import DIGESTS, read_digests
 
 DIGITS = "1" * 5000
 NESTED = "[" * 100_000 + "]" * 100_000

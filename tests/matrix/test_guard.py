@@ -14,7 +14,7 @@ HERE = Path(__file__).parent
 SYSTEM = """
 import ctypes, itertools
 import store_system
-from labrys.checkers.live import long_history
+from labrys.checkers.long import long_history
 from labrys.system import Fault
 
 class Db(store_system.Store):

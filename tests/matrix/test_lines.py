@@ -5,7 +5,7 @@ import subprocess
 from itertools import product
 
 import pytest
-from tests.control.messaging.test_runs import NODE
+from tests.control.maelstrom.test_runs import NODE
 from tests.control.systems.test_command_client_runs import project as project
 from tests.matrix import starts, table
 

@@ -12,7 +12,7 @@ from tests.mutation.oracle import Exchange
 from tests.mutation.services import SERVICE, fits_assertions, fits_model
 from tests.mutation.store import Connection, Store
 
-from labrys.control.systems._clients.marked import as_called
+from labrys.control.systems.clients.marked import as_called
 from labrys.control.systems.process_system import Access
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.workload import Workload

@@ -79,7 +79,7 @@ def test_client_that_ignores_responses_leaves_survivors() -> None:
 def test_promise_checker_that_accepts_anything_leaves_survivors(
     name: str, check: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(f"labrys.checkers._promises.{check}", lambda *arguments: True)
+    monkeypatch.setattr(f"labrys.checkers.promises.{check}", lambda *arguments: True)
     score = measure(PROMISES[name], [1], 2)
     assert score.convicted.total() < score.kept.total()
 

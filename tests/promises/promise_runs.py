@@ -12,8 +12,8 @@ from tests.control.systems.needs import needs_package_of
 from tests.whole_runs import labrys
 
 _WITHOUT_SEARCH = """
-from labrys.control.commands.cli import main
-from labrys.control.run._experiments import regression_search
+from labrys.control.cli.main import main
+from labrys.control.experiments import regression_search
 regression_search.searched_around = lambda exact, *more: exact
 main()
 """

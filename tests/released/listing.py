@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from labrys.control.commands.cli import cli
+from labrys.control.cli.main import cli
 from labrys.node.cli import parser
 
 LIST = Path(__file__).with_name("commands.txt")

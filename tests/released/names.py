@@ -15,7 +15,7 @@ from pathlib import Path
 from pkgutil import resolve_name
 
 from labrys import system
-from labrys.control.systems.own_file import CAPABILITIES
+from labrys.control.systems.user_code.own_file import CAPABILITIES
 
 LIST = Path(__file__).with_name("names.txt")
 SYSTEM_FILE = "system-class.md"

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from labrys.checkers.live import long_history
-from labrys.control.commands.cli import main
+from labrys.checkers.long import long_history
+from labrys.control.cli.main import main
 
 HERE = Path(__file__).parent
 (PLAIN,) = HERE.glob("stored/2209df6/results/lost-write/2*")

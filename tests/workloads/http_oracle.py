@@ -4,7 +4,7 @@ from http import HTTPStatus
 from io import BufferedIOBase
 
 from labrys.checkers.run.errors import _MALFORMED
-from labrys.workloads._network.http_answer import Answer
+from labrys.workloads.network.http_answer import Answer
 
 _LINE_BYTES_MAX = 1 << 16
 _CHUNK_BYTES = 1 << 20

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from labrys.workloads._lines.asked_store import OFFERS, AskedStore
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
+from labrys.workloads.lines.asked_store import OFFERS, AskedStore
 from labrys.workloads.registry import WORKLOADS
 
 PAGE = (Path(__file__).parents[2] / "docs" / "own-system.md").read_text()

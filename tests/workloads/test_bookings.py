@@ -9,7 +9,7 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
-from labrys.workloads.bookings import BOOKINGS, BookingsClient, BookingsOptions
+from labrys.workloads.builtin.bookings import BOOKINGS, BookingsClient, BookingsOptions
 from labrys.workloads.client import DefiniteError, IndefiniteError, RefusedError
 
 

@@ -10,8 +10,8 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
+from labrys.workloads.builtin.compare import COMPARE
 from labrys.workloads.client import DefiniteError, IndefiniteError
-from labrys.workloads.compare import COMPARE
 from labrys.workloads.workload import parse_options
 
 

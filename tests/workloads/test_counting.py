@@ -12,11 +12,11 @@ from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
 from labrys.workloads import generator as gen
-from labrys.workloads.append import APPEND, AppendClient
+from labrys.workloads.builtin.append import APPEND, AppendClient
+from labrys.workloads.builtin.counter import COUNTER, CounterClient
+from labrys.workloads.builtin.unique_ids import UNIQUE_IDS, UniqueIdsClient
 from labrys.workloads.client import IndefiniteError
-from labrys.workloads.counter import COUNTER, CounterClient
 from labrys.workloads.generator.simulate import simulate
-from labrys.workloads.unique_ids import UNIQUE_IDS, UniqueIdsClient
 from labrys.workloads.workload import Workload, parse_options
 
 ALL: list[Workload[Any]] = [APPEND, COUNTER, UNIQUE_IDS]

@@ -11,9 +11,9 @@ from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
 from labrys.workloads import generator as gen
+from labrys.workloads.builtin.set import SET, SetClient, SetOptions
 from labrys.workloads.client import IndefiniteError
 from labrys.workloads.generator.simulate import simulate
-from labrys.workloads.set import SET, SetClient, SetOptions
 
 
 def run(seconds: float = 20, seed: int = 0, lost: float = 0.05) -> list[Op]:

@@ -1,7 +1,7 @@
 import pytest
 
-from labrys.workloads._lines.envelope import error_of
 from labrys.workloads.client import DefiniteError
+from labrys.workloads.lines.envelope import error_of
 
 
 @pytest.mark.parametrize("code", [1, 10, 11, 12, 14, 20, 21, 22, 30])

@@ -12,12 +12,12 @@ import pytest
 
 from labrys.checkers.checker import Evidence, KeyChecker
 from labrys.checkers.history import FINAL, MAIN, PHASE, History, encode_op
-from labrys.checkers.live import long_history
-from labrys.checkers.live._large import portions as _portions
+from labrys.checkers.long import long_history
+from labrys.checkers.long import portions as _portions
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.workloads import generator as gen
-from labrys.workloads._eventual.converging import ConvergingReads
+from labrys.workloads.eventual.converging import ConvergingReads
 from labrys.workloads.generator.simulate import simulate
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.workload import parse_options

@@ -8,17 +8,17 @@ from tests.workloads.stores import MS, MemoryStore
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
-from labrys.checkers.live.stream import stream_of
+from labrys.checkers.long.stream import stream_of
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.verdict import Verdict
 from labrys.workloads import generator as gen
-from labrys.workloads._exposure import exposing
-from labrys.workloads._exposure.probe import probe
-from labrys.workloads._exposure.unusual import LARGE_TEXTS, TEXTS, Unusual
+from labrys.workloads.builtin.read_write import READ_WRITE
+from labrys.workloads.builtin.register import REGISTER, RegisterClient
 from labrys.workloads.client import DefiniteError, IndefiniteError, completion_of_error
+from labrys.workloads.exposure import exposing
+from labrys.workloads.exposure.probe import probe
+from labrys.workloads.exposure.unusual import LARGE_TEXTS, TEXTS, Unusual
 from labrys.workloads.generator.simulate import simulate
-from labrys.workloads.read_write import READ_WRITE
-from labrys.workloads.register import REGISTER, RegisterClient
 from labrys.workloads.workload import Workload
 
 ALL = frozenset(Unusual)

@@ -8,9 +8,9 @@ from labrys.checkers.checker import Evidence, run_checker
 from labrys.checkers.history import CHECKPOINT, History
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.workloads import generator as gen
-from labrys.workloads._final.writes import Writes
+from labrys.workloads.builtin.read_write import READ_WRITE
+from labrys.workloads.final_writes import Writes
 from labrys.workloads.generator.simulate import simulate
-from labrys.workloads.read_write import READ_WRITE
 from labrys.workloads.registry import WORKLOADS
 
 OWN = replace(READ_WRITE, name="own")

@@ -16,10 +16,10 @@ import requests
 from tests.control.clients.on_loop import on_loop
 from tests.workloads import http_oracle
 
-from labrys.control.systems.json_client import JsonClient
-from labrys.workloads._network.http_answer import read_answer
+from labrys.control.systems.clients.json_client import JsonClient
 from labrys.workloads.client import DefiniteError, IndefiniteError
-from labrys.workloads.http_store import ANSWER_BYTES_MAX, KvClient
+from labrys.workloads.network.http_answer import read_answer
+from labrys.workloads.network.http_store import ANSWER_BYTES_MAX, KvClient
 
 VALUE = b'{"value":12}'
 REFUSAL = b'{"error":"no-leader","definite":true}'
@@ -152,7 +152,7 @@ def test_tls_needs_a_trusted_certificate(tmp_path, monkeypatch):
     monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "cert"))
     assert read_by_kv(RESPONSES["chunked"], tls=tls) == ("ok", 12)
     assert read_by_kv(RESPONSES["plain"][:-1], tls=tls) == ("info", None)
-    monkeypatch.setattr("labrys.control.systems.json_client.CONNECT_TIMEOUT_S", 30)
+    monkeypatch.setattr("labrys.control.systems.clients.json_client.CONNECT_TIMEOUT_S", 30)
     with serving(RESPONSES["plain"], tls=tls) as url, closing(JsonClient(url, 30)) as client:
         assert client.call("GET", "/") == {"value": 12}
 

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from labrys.workloads.client import DefiniteError, IndefiniteError
-from labrys.workloads.http_store import ANSWER_BYTES_MAX, KvClient
+from labrys.workloads.network.http_store import ANSWER_BYTES_MAX, KvClient
 
 Behaviour = Callable[["Handler"], None]
 GATE_S = 30.0

@@ -6,8 +6,8 @@ import pytest
 
 from labrys.checkers.op import NEMESIS, OpType
 from labrys.workloads import generator
-from labrys.workloads._exposure.load import load_of
-from labrys.workloads._exposure.unusual import LARGE_TEXTS, Unusual
+from labrys.workloads.exposure.load import load_of
+from labrys.workloads.exposure.unusual import LARGE_TEXTS, Unusual
 from labrys.workloads.generator.simulate import simulate
 from labrys.workloads.registry import WORKLOADS
 

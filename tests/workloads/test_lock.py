@@ -10,8 +10,8 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
+from labrys.workloads.builtin.lock import LOCK, PATIENCE, LockClient, LockOptions
 from labrys.workloads.client import DefiniteError, IndefiniteError
-from labrys.workloads.lock import LOCK, PATIENCE, LockClient, LockOptions
 
 READ = Op(type=OpType.INVOKE, process=1, f="read", key="k")
 

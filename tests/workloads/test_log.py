@@ -10,8 +10,8 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.workloads.builtin.log import GROUPS, LOG, LogClient, LogOptions
 from labrys.workloads.client import IndefiniteError
-from labrys.workloads.log import GROUPS, LOG, LogClient, LogOptions
 
 Messages = list[list[Any]]
 

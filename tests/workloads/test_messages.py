@@ -10,7 +10,7 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
-from labrys.workloads.messages import MESSAGES, MessagesClient
+from labrys.workloads.builtin.messages import MESSAGES, MessagesClient
 
 
 class Broker(WatchedStore):

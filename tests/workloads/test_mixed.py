@@ -14,7 +14,7 @@ from labrys.checkers.models.mixed import Mixed
 from labrys.checkers.models.model import Model
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
-from labrys.workloads.mixed import MIXED
+from labrys.workloads.builtin.mixed import MIXED
 
 
 class HalfTransactions(WatchedStore):

@@ -12,9 +12,9 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
+from labrys.workloads.builtin.queue import QUEUE, QueueClient, QueueOptions, drain
 from labrys.workloads.client import DefiniteError, IndefiniteError
 from labrys.workloads.generator.simulate import simulate
-from labrys.workloads.queue import QUEUE, QueueClient, QueueOptions, drain
 
 TAKE = Op(type=OpType.INVOKE, process=1, f="dequeue", key="k")
 

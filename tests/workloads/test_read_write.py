@@ -3,10 +3,10 @@
 from collections import Counter
 
 from labrys.checkers.op import OpType
+from labrys.workloads.builtin.read_write import READ_WRITE
+from labrys.workloads.builtin.register import RegisterOptions
 from labrys.workloads.generator import limit
 from labrys.workloads.generator.simulate import always, simulate
-from labrys.workloads.read_write import READ_WRITE
-from labrys.workloads.register import RegisterOptions
 
 
 def test_only_reads_and_writes_and_no_value_twice() -> None:

@@ -10,29 +10,29 @@ from msgspec.structs import replace
 from tests.control.judging.flags import reading
 from tests.workloads.stores import MemoryStore
 
-from labrys.checkers._responses.calls import Call
-from labrys.checkers._responses.calls_file import read_with_calls
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import HistoryError
-from labrys.checkers.live import long_history
+from labrys.checkers.long import long_history
 from labrys.checkers.op import Op, OpType
+from labrys.checkers.responses.calls import Call
+from labrys.checkers.responses.calls_file import read_with_calls
 from labrys.checkers.verdict import Verdict
+from labrys.control.base.interruption import Interruption
 from labrys.control.clients.guarded import GuardedClient
 from labrys.control.clients.interpreter import Interpreter
 from labrys.control.clients.worker import ByClient
-from labrys.control.interruption import Interruption
-from labrys.control.judging._large.long_run import judge_long
-from labrys.control.judging.check import check_paths
-from labrys.control.judging.check_file import check_file
+from labrys.control.judging.long.long_run import judge_long
+from labrys.control.judging.offline.check import check_paths
+from labrys.control.judging.offline.check_file import check_file
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import Recorder
-from labrys.workloads._responses.choice import as_its_original
+from labrys.workloads.builtin.counter import COUNTER
 from labrys.workloads.client import DefiniteError, RefusedError
-from labrys.workloads.counter import COUNTER
 from labrys.workloads.generator import clients, template
 from labrys.workloads.registry import WORKLOADS
+from labrys.workloads.responses.choice import as_its_original
 from labrys.workloads.store import KeyValueClient
 
 

@@ -15,10 +15,10 @@ from labrys.checkers.linearizability.checker import Linearizable
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
 from labrys.workloads import generator as gen
+from labrys.workloads.builtin.register import REGISTER, RegisterClient, RegisterOptions
 from labrys.workloads.client import DefiniteError, IndefiniteError
 from labrys.workloads.generator.simulate import System, always, simulate
 from labrys.workloads.keyed_workload import FINAL_KEYS_EVERYWHERE, final_reads
-from labrys.workloads.register import REGISTER, RegisterClient, RegisterOptions
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.workload import parse_options
 

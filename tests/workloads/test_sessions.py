@@ -6,9 +6,9 @@ from typing import Any
 import pytest
 
 from labrys.checkers.op import Op, OpType
+from labrys.workloads.builtin.register import RegisterClient
 from labrys.workloads.client import DefiniteError, IndefiniteError, RefusedError, UnavailableError
-from labrys.workloads.register import RegisterClient
-from labrys.workloads.session_client import ATTEMPTS, SessionClient
+from labrys.workloads.network.session_client import ATTEMPTS, SessionClient
 
 OPENED: dict[str, Any] = {"session": 7}
 TIMEOUT = IndefiniteError("timeout")

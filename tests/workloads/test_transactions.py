@@ -14,18 +14,18 @@ from labrys.checkers.history import CHECKPOINT, History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.workloads import generator as gen
-from labrys.workloads import transactions
-from labrys.workloads.bank import ACCOUNTS, BALANCE, BANK, BankClient
-from labrys.workloads.client import DefiniteError, IndefiniteError
-from labrys.workloads.generator import checkpoints
-from labrys.workloads.generator.simulate import simulate
-from labrys.workloads.transactions import (
+from labrys.workloads.builtin import transactions
+from labrys.workloads.builtin.bank import ACCOUNTS, BALANCE, BANK, BankClient
+from labrys.workloads.builtin.transactions import (
     FINAL_TXN_KEYS,
     LIST_APPEND,
     RW_REGISTER,
     TransactionClient,
     TransactionOptions,
 )
+from labrys.workloads.client import DefiniteError, IndefiniteError
+from labrys.workloads.generator import checkpoints
+from labrys.workloads.generator.simulate import simulate
 from labrys.workloads.workload import Workload, parse_options
 
 BOTH = [LIST_APPEND, RW_REGISTER]

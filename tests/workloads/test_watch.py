@@ -12,7 +12,7 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import CheckResult, Verdict
-from labrys.workloads.watch import WATCH, Resume, WatchClient, WatchOptions
+from labrys.workloads.builtin.watch import WATCH, Resume, WatchClient, WatchOptions
 
 Answer = list[list[Any]]
 

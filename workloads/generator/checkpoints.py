@@ -1,7 +1,7 @@
 """Checkpoints: after many ops all clients pause, and what they use from then on is read.
 
 What happened before can be judged by itself then, so a history of any length can be judged in
-parts (`labrys.checkers.live.checkpoints`).
+parts (`labrys.checkers.long.checkpoints`).
 """
 
 from typing import Final, Protocol

@@ -35,9 +35,9 @@ from labrys.checkers.text import counted
 from labrys.control.environments import ownership
 from labrys.control.environments.archives import _unpack_file, _unpacking_scripts, pack
 from labrys.control.environments.base import Output, check, on_nodes, output
-from labrys.control.environments.docker import _engines, engine
-from labrys.control.environments.docker._containers.images import images_of, mounted_in
-from labrys.control.environments.docker._containers.log_options import READABLE
+from labrys.control.environments.docker import engine, engines
+from labrys.control.environments.docker.containers.images import images_of, mounted_in
+from labrys.control.environments.docker.containers.log_options import READABLE
 from labrys.control.environments.docker.node_image import ensure_image
 from labrys.control.environments.freeze_gate import Gate
 from labrys.control.environments.shell import BOOT, Link, Shell, program
@@ -85,7 +85,7 @@ def probe() -> str | None:
     """Return None if nodes can run in containers and clients reach them, otherwise why not."""
     try:
         with closing(engine.connect()) as client:
-            if _engines.will_be_near():
+            if engines.will_be_near():
                 return None
             network, subnet = _make_network(client, _name(), engine.labels(Path("probe")))
             is_reached = is_near(f"{subnet}.1") or join(network, f"{subnet}.{_CONTROLLER}")
@@ -96,7 +96,7 @@ def probe() -> str | None:
         return f"the engine cannot create a network: {error}"
     if is_reached:
         return None
-    if _engines.is_remote(url := engine.endpoint()["base_url"]):
+    if engines.is_remote(url := engine.endpoint()["base_url"]):
         return (
             f"the Docker engine at {url} is on another machine, so clients cannot reach its "
             "containers; run labrys on that machine, or choose a local engine with `docker context "
@@ -393,7 +393,7 @@ class DockerEnvironment(ContainerNodes):
         return int(said) if said.isdecimal() else 0
 
     def _apparmor(self) -> bool:
-        options = _engines.info().get("SecurityOptions") or ()
+        options = engines.info().get("SecurityOptions") or ()
         return any("apparmor" in option for option in options)
 
     def _start(self, node: str, image: str, prefix: str, network: Network) -> None:

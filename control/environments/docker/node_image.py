@@ -32,7 +32,7 @@ from docker.credentials import StoreError
 from docker.errors import APIError, DockerException, ImageNotFound
 
 from labrys.control.environments import wheels
-from labrys.control.environments.docker._containers.log_options import READABLE
+from labrys.control.environments.docker.containers.log_options import READABLE
 from labrys.control.environments.docker.engine import connect, labels
 from labrys.control.errors import MachineError
 

@@ -17,6 +17,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
+from labrys.control.base.temporary import temporary_folder
 from labrys.control.environments.ssh.channel import (
     CHUNK,
     KEEPALIVE_S,
@@ -26,7 +27,6 @@ from labrys.control.environments.ssh.channel import (
     await_mark,
 )
 from labrys.control.errors import UsageError
-from labrys.control.temporary import temporary_folder
 
 Settings = Mapping[str, Sequence[str]]
 """What `ssh -G` prints: the values of each keyword, which is in lower case."""

@@ -1,1 +1,1 @@
-"""Faults of clocks."""
+"""Shifts the clocks that a real process reads."""

@@ -1,1 +1,1 @@
-"""Changes of leader, members and versions."""
+"""Tracks the members of a cluster while faults change them."""

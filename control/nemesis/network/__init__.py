@@ -1,1 +1,1 @@
-"""Faults of the network between nodes."""
+"""Cuts, delays and filters the traffic between real nodes."""

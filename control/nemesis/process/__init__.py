@@ -1,1 +1,1 @@
-"""Faults of processes, their CPU and their memory."""
+"""Stops and slows processes, and takes their memory."""

@@ -2,10 +2,10 @@
 
 from typing import cast
 
-from labrys.control.disks.layer import Layer
-from labrys.control.nemesis._timing.events import FILE
-from labrys.control.nemesis._timing.watches import DiskWatch, Watch
 from labrys.control.nemesis.at_event import EventFault
+from labrys.control.nemesis.disks.layer import Layer
+from labrys.control.nemesis.events.events import FILE
+from labrys.control.nemesis.events.watches import DiskWatch, Watch
 from labrys.control.nemesis.process.processes import ProcessFault
 from labrys.control.systems.base import DataSystem
 

@@ -10,9 +10,9 @@ from typing import ClassVar, Final
 
 from labrys.control.environments.process import State
 from labrys.control.errors import ClusterError
-from labrys.control.nemesis._timing.polling import poll_state
 from labrys.control.nemesis.aimed import AimedFault
-from labrys.control.nemesis.network._gates import Gates
+from labrys.control.nemesis.events.polling import poll_state
+from labrys.control.nemesis.network.gates import Gates
 from labrys.control.nemesis.package import KEPT_DOWN, Outcome, Planned, each
 
 SETTLE_TIMEOUT_S: Final = 2.0

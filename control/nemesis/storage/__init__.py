@@ -1,1 +1,1 @@
-"""Faults of disks and files."""
+"""Chooses and makes damage to files."""

@@ -18,10 +18,10 @@ from typing import Any, Final
 from labrys.control.environments.base import check, on_nodes
 from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import _next_life
-from labrys.control.nemesis._damage.blocks import BLOCK_DAMAGES
-from labrys.control.nemesis._timing.polling import poll_state
+from labrys.control.nemesis.events.polling import poll_state
 from labrys.control.nemesis.network.grudge import majority
 from labrys.control.nemesis.package import KEPT_DOWN, Outcome, Planned, each
+from labrys.control.nemesis.storage.blocks import BLOCK_DAMAGES
 from labrys.control.nemesis.storage.corrupt_plan import FILES, Corruption
 from labrys.control.nemesis.storage.damage import FLIP, MIDDLE, RESTORE, TRUNCATE, damage
 from labrys.control.systems.base import DataSystem

@@ -12,9 +12,9 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from labrys.control.environments._backends.table import backend_of
+from labrys.control.environments.backends import backend_of
 from labrys.control.environments.base import Environment, check
-from labrys.control.nemesis._damage import blocks
+from labrys.control.nemesis.storage import blocks
 
 FLIP: Final = "flip"
 TRUNCATE: Final = "truncate"

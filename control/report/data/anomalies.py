@@ -11,16 +11,16 @@ from typing import Any, Final
 
 import msgspec
 
-from labrys.checkers._support.ranking import ranked_findings
 from labrys.checkers.catalogue import names
 from labrys.checkers.history import encode_op
+from labrys.checkers.support.ranking import ranked_findings
 from labrys.checkers.verdict import Finding
 from labrys.control.report.anomaly import Anomaly, Cycle, Fact
-from labrys.control.report.data import _witness
-from labrys.control.report.data._long_lists import with_excerpts
+from labrys.control.report.data import witness as _witness
 from labrys.control.report.data.cycle import cycle, levels
 from labrys.control.report.data.facts import facts
 from labrys.control.report.data.linearizations import integers, origin, refused, ways, ways_cut
+from labrys.control.report.data.long_lists import with_excerpts
 from labrys.control.report.data.operations import Operation, Timeline
 from labrys.control.report.labels import value_text
 from labrys.control.report.schema import INFO, OPEN

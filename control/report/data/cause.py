@@ -1,8 +1,8 @@
 """Why a run ended as it did, in one sentence."""
 
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
-from labrys.control.report._wording import failed_set_up
 from labrys.control.report.data.linearizations import refused
+from labrys.control.report.terminal import failed_set_up
 from labrys.control.store.results import Results
 
 

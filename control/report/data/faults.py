@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from labrys.checkers.fault import FaultEvent, FaultStage, _event_text
-from labrys.control.nemesis._timing import events as _events
+from labrys.control.nemesis.events import events as _events
 from labrys.control.report.labels import plan_text, value_text
 from labrys.control.report.schema import FaultData
 

@@ -4,7 +4,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable
 
 from labrys.checkers.run.quantiles import SHARES, Sample
-from labrys.control.report.data._batches import Batch
+from labrys.control.report.data.batches import Batch
 from labrys.control.report.data.operations import Operation
 from labrys.control.report.schema import Latency
 

@@ -10,10 +10,10 @@ from typing import Any, Final
 import msgspec
 
 from labrys.checkers import history
-from labrys.checkers._promises.promise import call_text, is_result
 from labrys.checkers.history import RETURNED
-from labrys.checkers.live._large.pairing import operations_of
+from labrys.checkers.long.pairing import operations_of
 from labrys.checkers.op import Op, OpType
+from labrys.checkers.promises.promise import call_text, is_result
 from labrys.checkers.run.assertions import is_failed_assert
 from labrys.checkers.run.errors import _is_answer, error_code
 from labrys.control.report.labels import cut, op_label

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from labrys.checkers.run.quantiles import SHARES, quantile
-from labrys.control.report.data._batches import Batch
+from labrys.control.report.data.batches import Batch
 from labrys.control.report.data.operations import Operation
 from labrys.control.report.schema import Seconds
 

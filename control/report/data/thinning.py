@@ -11,11 +11,11 @@ from typing import Final
 import msgspec
 
 from labrys.checkers.verdict import CheckResult, Verdict
-from labrys.control.report.data._batches import Batch, Paired, batches
-from labrys.control.report.data._windows import Moment, Windows
 from labrys.control.report.data.anomalies import named_indices
+from labrys.control.report.data.batches import Batch, Paired, batches
 from labrys.control.report.data.operations import Operation, Timeline
 from labrys.control.report.data.totals import Totals
+from labrys.control.report.data.windows import Moment, Windows
 from labrys.control.report.schema import FaultData
 
 OPS_WHOLE_MAX: Final = 100_000

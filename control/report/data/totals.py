@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable
 from typing import Final
 
-from labrys.control.report.data._batches import Batch
+from labrys.control.report.data.batches import Batch
 from labrys.control.report.data.latencies import Latencies
 from labrys.control.report.data.operations import Operation
 from labrys.control.report.data.seconds import BySecond

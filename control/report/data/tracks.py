@@ -11,7 +11,7 @@ from typing import Final
 
 import msgspec
 
-from labrys.checkers.run._logs.raftkv_lines import raftkv_says
+from labrys.checkers.logs.raftkv_lines import raftkv_says
 from labrys.control.report.data.roles import role_spans
 from labrys.control.report.schema import Clash, Mark, Reign, RoleData, Track
 from labrys.control.store.run_files import NodeLog

@@ -1,4 +1,4 @@
-"""Clock faults in the simulation; see `labrys.control.nemesis.clocks.clock`.
+"""Clock faults in the simulation; see `labrys.control.nemesis.faults.clock`.
 
 Every simulated machine has its own clock, so nothing has to be preloaded.
 """
@@ -6,11 +6,11 @@ Every simulated machine has its own clock, so nothing has to be preloaded.
 from collections.abc import Mapping
 from typing import Any, Final
 
-from labrys.control.nemesis.clocks import clock as real
+from labrys.control.nemesis.faults import clock as real
 from labrys.control.sim.base_environment import simulated
 from labrys.control.sim.clock import Clock
-from labrys.control.sim.faults._at_events import InVirtualTime
-from labrys.control.sim.faults._shared import AlwaysAvailable
+from labrys.control.sim.faults.at_events import InVirtualTime
+from labrys.control.sim.faults.shared import AlwaysAvailable
 from labrys.control.sim.simulator import SECOND_NS, World
 
 _WATCH_NS: Final = SECOND_NS // 20

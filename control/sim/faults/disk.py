@@ -1,18 +1,18 @@
-"""Disk faults in the simulation; see `labrys.control.nemesis.storage.disk` and `power`."""
+"""Disk faults in the simulation; see `labrys.control.nemesis.faults.disk` and `power`."""
 
 from typing import Any, Protocol, runtime_checkable
 
-from labrys.control.disks import volume
-from labrys.control.disks.layer import Layer
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
-from labrys.control.nemesis._timing.events import ACK, FILE, TIME, UNFLUSHED
-from labrys.control.nemesis._timing.watches import Watch
-from labrys.control.nemesis.storage.disk import Disk, DiskOptions
-from labrys.control.nemesis.storage.power import Power, PowerOptions
+from labrys.control.nemesis.disks import volume
+from labrys.control.nemesis.disks.layer import Layer
+from labrys.control.nemesis.events.events import ACK, FILE, TIME, UNFLUSHED
+from labrys.control.nemesis.events.watches import Watch
+from labrys.control.nemesis.faults.disk import Disk, DiskOptions
+from labrys.control.nemesis.faults.power import Power, PowerOptions
 from labrys.control.sim.base_environment import simulated
-from labrys.control.sim.faults._at_events import InVirtualTime
-from labrys.control.sim.faults._shared import AlwaysAvailable, watches
+from labrys.control.sim.faults.at_events import InVirtualTime
+from labrys.control.sim.faults.shared import AlwaysAvailable, watches
 from labrys.control.sim.simulator import SECOND_NS
 from labrys.control.systems.base import DataSystem
 

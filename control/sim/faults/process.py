@@ -4,18 +4,18 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from labrys.control.environments.base import Environment
-from labrys.control.nemesis._timing.events import ACK, FILE, STALL, TIME
-from labrys.control.nemesis._timing.watches import Watch
 from labrys.control.nemesis.down import DownNodes
+from labrys.control.nemesis.events.events import ACK, FILE, STALL, TIME
+from labrys.control.nemesis.events.watches import Watch
+from labrys.control.nemesis.faults.freeze import Freeze
+from labrys.control.nemesis.faults.kill import Kill
+from labrys.control.nemesis.faults.oom import Oom, OomOptions
+from labrys.control.nemesis.faults.pause import Pause
+from labrys.control.nemesis.faults.restart_storm import RestartStorm, Storm
+from labrys.control.nemesis.faults.slow_cpu import SlowCpu
 from labrys.control.nemesis.helper import Helper
-from labrys.control.nemesis.process.freeze import Freeze
-from labrys.control.nemesis.process.kill import Kill
-from labrys.control.nemesis.process.oom import Oom, OomOptions
-from labrys.control.nemesis.process.pause import Pause
-from labrys.control.nemesis.process.slow_cpu import SlowCpu
-from labrys.control.nemesis.process.storm import RestartStorm, Storm
 from labrys.control.sim.base_environment import simulated
-from labrys.control.sim.faults._shared import AlwaysAvailable, watches
+from labrys.control.sim.faults.shared import AlwaysAvailable, watches
 from labrys.control.sim.simulator import SECOND_NS, Signal, World
 from labrys.control.systems.base import System
 

@@ -7,22 +7,21 @@ membership) or real files (corrupt) are the same classes. The others are subclas
 from collections.abc import Mapping
 from typing import Final
 
-from labrys.control.nemesis._connections.silence import Silence
-from labrys.control.nemesis._sizes.fragment import Fragment
-from labrys.control.nemesis.cluster.leadership import Leadership
-from labrys.control.nemesis.cluster.membership import Membership
-from labrys.control.nemesis.cluster.upgrade import Upgrade
-from labrys.control.nemesis.network.flap import Flap
+from labrys.control.nemesis.faults.corrupt import Corrupt
+from labrys.control.nemesis.faults.flap import Flap
+from labrys.control.nemesis.faults.fragment import Fragment
+from labrys.control.nemesis.faults.leadership import Leadership
+from labrys.control.nemesis.faults.membership import Membership
+from labrys.control.nemesis.faults.silence import Silence
+from labrys.control.nemesis.faults.upgrade import Upgrade
 from labrys.control.nemesis.package import FaultPackage
-from labrys.control.nemesis.storage.corrupt import Corrupt
-from labrys.control.sim.faults._at_events import (
+from labrys.control.sim.faults.at_events import (
     SimBandwidth,
     SimDelay,
     SimLoss,
     SimPartition,
     SimReset,
 )
-from labrys.control.sim.faults._routine import SimAge, SimRestart
 from labrys.control.sim.faults.clock import SimClock
 from labrys.control.sim.faults.disk import SimDiskFault, SimPower
 from labrys.control.sim.faults.network import SimAnswers
@@ -34,6 +33,7 @@ from labrys.control.sim.faults.process import (
     SimSlowCpu,
     SimStorm,
 )
+from labrys.control.sim.faults.routine import SimAge, SimRestart
 
 SIM_FAULTS: Final[Mapping[str, type[FaultPackage]]] = {
     package.kind: package

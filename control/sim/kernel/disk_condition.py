@@ -7,8 +7,8 @@ from collections.abc import Callable
 from errno import EIO, ENOSPC
 from typing import Final
 
-from labrys.control.disks import fuse
-from labrys.control.disks.room import Room
+from labrys.control.nemesis.disks import fuse
+from labrys.control.nemesis.disks.room import Room
 from labrys.control.sim.disk_fault import Condition
 
 FLUSH: Final = "flush"

@@ -2,7 +2,7 @@
 
 They are real files in memory, which the program reads and writes itself. Its guest reports each
 change, or lets labrys find the changes by comparing a file with what it was at the flush before.
-A power failure treats those that no flush has covered as `labrys.control.disks.volume` does: they
+A power failure treats those that no flush has covered as `nemesis.disks.volume` does: they
 are lost, kept, torn or full of holes.
 
 What was installed counts as flushed, and so does what a script changes while no program runs.
@@ -17,12 +17,12 @@ from operator import attrgetter
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from labrys.control.disks import losses as _losses
-from labrys.control.disks import volume
-from labrys.control.disks._journal import Metadata
-from labrys.control.disks.room import Room
-from labrys.control.sim.kernel._changes import Change, Changes, Part
-from labrys.control.sim.kernel._names import Names
+from labrys.control.nemesis.disks import losses as _losses
+from labrys.control.nemesis.disks import volume
+from labrys.control.nemesis.disks.journal import Metadata
+from labrys.control.nemesis.disks.room import Room
+from labrys.control.sim.kernel.changes import Change, Changes, Part
+from labrys.control.sim.kernel.names import Names
 
 
 class _Jump(NamedTuple):

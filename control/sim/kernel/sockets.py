@@ -9,10 +9,10 @@ from errno import EADDRINUSE, ECONNREFUSED, ETIMEDOUT
 from functools import partial
 from typing import Any, Final, Protocol
 
-from labrys.control.sim.kernel._bound import Bound, is_loopback
-from labrys.control.sim.kernel._held_ports import HeldPort
-from labrys.control.sim.kernel._timeouts import Timeouts
+from labrys.control.sim.kernel.bound import Bound, is_loopback
+from labrys.control.sim.kernel.held_ports import HeldPort
 from labrys.control.sim.kernel.tcp import SYN_TRIES_MAX, Connection, Host, OwnNetwork
+from labrys.control.sim.kernel.timeouts import Timeouts
 from labrys.control.sim.simulator import SECOND_NS
 
 _LOOPBACK: Final = "127.0.0.1"

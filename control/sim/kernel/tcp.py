@@ -15,16 +15,16 @@ from random import Random
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from labrys.control._transcript.traffic import Exchange
+from labrys.control.base.transcript.traffic import Exchange
 from labrys.control.nemesis.network.net import Counters, Mute, Rule, _Cut, _Fragment, _Silence
-from labrys.control.sim.kernel._cut_response import CutResponse
-from labrys.control.sim.kernel._held_ports import HeldPort, TimeWait
-from labrys.control.sim.kernel._programs.exchanges import Exchanges
-from labrys.control.sim.kernel._timeouts import Timeouts
+from labrys.control.sim.kernel.cut_response import CutResponse
+from labrys.control.sim.kernel.held_ports import HeldPort, TimeWait
+from labrys.control.sim.kernel.programs.exchanges import Exchanges
+from labrys.control.sim.kernel.timeouts import Timeouts
 from labrys.control.sim.network import BaseNetwork
 from labrys.control.sim.simulator import MS_NS, SECOND_NS, Timer
 from labrys.control.sim.slow_link import HEADERS_BYTES
-from labrys.control.store._files.trace import Kind
+from labrys.control.store.files.trace import Kind
 
 if TYPE_CHECKING:
     from labrys.control.sim.kernel.sockets import Sockets

@@ -1,12 +1,12 @@
-"""Damage to the files of simulated nodes: see `nemesis.storage.corrupt` and `damage`."""
+"""Damage to the files of simulated nodes: see `nemesis.faults.corrupt` and `damage`."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labrys.control.environments.base import Environment
-from labrys.control.nemesis._damage.blocks import wrong_block
+from labrys.control.nemesis.faults.corrupt import Corrupt
 from labrys.control.nemesis.storage import damage
-from labrys.control.nemesis.storage.corrupt import Corrupt
+from labrys.control.nemesis.storage.blocks import wrong_block
 from labrys.control.nemesis.storage.corrupt_plan import CorruptOptions
 from labrys.control.sim.raftkv.environment import SimEnvironment
 from labrys.control.systems.base import FileSystem

@@ -15,7 +15,7 @@ from fnmatch import fnmatch
 from pathlib import Path
 from typing import Any
 
-from labrys.control.disks import losses, volume
+from labrys.control.nemesis.disks import losses, volume
 from labrys.control.sim.disk_fault import Crash
 
 SECTOR_BYTES = 512

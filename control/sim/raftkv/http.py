@@ -16,11 +16,11 @@ from requests.adapters import BaseAdapter
 from requests.structures import CaseInsensitiveDict
 from urllib3.exceptions import MaxRetryError, NewConnectionError
 
-from labrys.control._transcript.traffic import current_process
+from labrys.control.base.transcript.traffic import current_process
 from labrys.control.sim.raftkv.machine import Machine
 from labrys.control.sim.raftkv.request import Exchange
 from labrys.control.sim.simulator import SECOND_NS, World
-from labrys.control.store._files.trace import CLIENTS
+from labrys.control.store.files.trace import CLIENTS
 from labrys.node.answers import JSON, Answer
 from labrys.node.api import Call
 

@@ -11,21 +11,21 @@ from functools import partial
 from signal import Signals
 from typing import TYPE_CHECKING, Final
 
-from labrys.checkers.run._logs.marks import BY_SIGNAL
-from labrys.control.disks import fuse
-from labrys.control.sim._inspection.debugging import Session
+from labrys.checkers.logs.marks import BY_SIGNAL
+from labrys.control.nemesis.disks import fuse
 from labrys.control.sim.disk_fault import Crash
-from labrys.control.sim.raftkv._threads import connections_of, threads_of
+from labrys.control.sim.inspection.debugging import Session
 from labrys.control.sim.raftkv.disk import sound
 from labrys.control.sim.raftkv.inbox import Inbox
 from labrys.control.sim.raftkv.invariants.violation import Violation
 from labrys.control.sim.raftkv.links import Links
 from labrys.control.sim.raftkv.request import Exchange
+from labrys.control.sim.raftkv.threads import connections_of, threads_of
 from labrys.control.sim.raftkv.timer import ProcessTimer
 from labrys.control.sim.raftkv.writer import Writer
 from labrys.control.sim.simulator import MS_NS
-from labrys.control.store._files.inspection import Thread
-from labrys.control.store._files.trace import Kind
+from labrys.control.store.files.inspection import Thread
+from labrys.control.store.files.trace import Kind
 from labrys.node.engine import EXIT_INTERNAL, Engine, open_storage
 from labrys.node.errors import DiskFull, NodeError
 from labrys.node.probes import ProbeHook
@@ -99,13 +99,13 @@ class Process(Inbox):
         return threads_of(self)
 
     def _debug(self, session: Session) -> None:
-        from labrys.control.sim.raftkv._debugger import debug  # pdb takes long to import
+        from labrys.control.sim.raftkv.debugger import debug  # pdb takes long to import
 
         assert self.engine is not None, "it has threads"
         debug(self.engine, self.machine._violated_at, session)
 
     def _debug_start(self, session: Session) -> None:
-        from labrys.control.sim.raftkv._debugger import debug_next_call
+        from labrys.control.sim.raftkv.debugger import debug_next_call
 
         debug_next_call(session)
 

@@ -4,7 +4,7 @@ from typing import TYPE_CHECKING
 
 from labrys.control.sim.raftkv.invariants.watch import NOTHING
 from labrys.control.sim.simulator import Signal
-from labrys.control.store._files.trace import CLIENTS
+from labrys.control.store.files.trace import CLIENTS
 from labrys.node.answers import Answer
 from labrys.node.api import Call
 

@@ -8,7 +8,7 @@ import requests
 from labrys.control.sim.raftkv.environment import SimEnvironment
 from labrys.control.systems.builtin.raftkv import RaftKv
 from labrys.control.systems.process_system import Access
-from labrys.workloads.http_store import KvClient
+from labrys.workloads.network.http_store import KvClient
 
 
 class SimRaftKv(RaftKv):

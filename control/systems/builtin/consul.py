@@ -9,14 +9,14 @@ import msgspec
 import requests
 
 from labrys.control.environments.base import on_nodes
-from labrys.control.systems._limits import HasLimits
+from labrys.control.systems.clients.json_client import JsonClient
+from labrys.control.systems.clients.optimistic import Found, Optimistic
 from labrys.control.systems.health import write_problem
-from labrys.control.systems.json_client import JsonClient
-from labrys.control.systems.optimistic import Found, Optimistic
-from labrys.control.systems.packaged import SHARES_FILES, PackagedSystem
+from labrys.control.systems.install.packaged import SHARES_FILES, PackagedSystem
+from labrys.control.systems.limits import HasLimits
 from labrys.control.systems.process_system import Access, Option
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
-from labrys.workloads.http_store import json_object
+from labrys.workloads.network.http_store import json_object
 from labrys.workloads.store import Consistency
 
 _CONSISTENT: Final = "?consistent"

@@ -8,12 +8,12 @@ from contextlib import closing
 from typing import Final
 
 from labrys.control.environments.base import on_nodes
-from labrys.control.systems._clients.asking import asks_nodes
 from labrys.control.systems.builtin.dqlite_client import DqliteClient
+from labrys.control.systems.clients.asking import asks_nodes
+from labrys.control.systems.clients.wire import Wire
 from labrys.control.systems.health import stored_write_problem
-from labrys.control.systems.packaged import PackagedSystem
+from labrys.control.systems.install.packaged import PackagedSystem
 from labrys.control.systems.process_system import Access, Option
-from labrys.control.systems.wire import Wire
 from labrys.workloads.client import UnavailableError
 
 _DEMO_PORT: Final = 8001

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, Final, TypeVar
 
 from labrys.control.systems.builtin.dqlite_wire import Connection, Refusal
-from labrys.control.systems.leading import Endpoint, LeaderClient
+from labrys.control.systems.clients.leading import Endpoint, LeaderClient
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 
 T = TypeVar("T")

@@ -6,7 +6,7 @@ Everything consists of little-endian words of 8 bytes. https://dqlite.io/docs/re
 import struct
 from typing import Any, Final
 
-from labrys.control.systems.wire import Wire
+from labrys.control.systems.clients.wire import Wire
 from labrys.workloads.client import IndefiniteError
 
 _VERSION: Final = 1

@@ -14,9 +14,9 @@ import msgspec
 import requests
 from urllib3.exceptions import ReadTimeoutError
 
-from labrys.control.systems.json_client import CONNECT_TIMEOUT_S
+from labrys.control.systems.clients.json_client import CONNECT_TIMEOUT_S
 from labrys.workloads.client import DefiniteError, IndefiniteError
-from labrys.workloads.http_store import json_object, raise_failure
+from labrys.workloads.network.http_store import json_object, raise_failure
 
 FOLLOWED_S: Final = 0.1
 """How long changes are collected for one answer."""

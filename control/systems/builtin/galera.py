@@ -7,10 +7,10 @@ import shlex
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, ClassVar, Final
 
-from labrys.control.choices import check_choice
-from labrys.control.systems._limits import HasLimits
-from labrys.control.systems.as_installed import AsInstalled
+from labrys.control.base.choices import check_choice
 from labrys.control.systems.health import stored_write_problem
+from labrys.control.systems.install.as_installed import AsInstalled
+from labrys.control.systems.limits import HasLimits
 from labrys.control.systems.process_system import Access, Option
 
 if TYPE_CHECKING:

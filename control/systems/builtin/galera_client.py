@@ -17,7 +17,7 @@ from typing import Any, ClassVar, Final
 import pymysql
 from pymysql.constants import CLIENT
 
-from labrys.control.systems._clients.refusals import confirmed_refusal
+from labrys.control.systems.clients.refusals import confirmed_refusal
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 
 _CONNECT_TIMEOUT_S: Final = 1.0

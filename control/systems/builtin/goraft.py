@@ -24,9 +24,9 @@ import requests
 from labrys.control.environments.base import on_nodes
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.systems.process_system import Access, Option, ProcessSystem
-from labrys.workloads._network.http_answer import Answer
-from labrys.workloads._network.http_connection import HttpLink
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
+from labrys.workloads.network.http_answer import Answer
+from labrys.workloads.network.http_connection import HttpLink
 from labrys.workloads.store import Consistency
 
 PEER_PORT: Final = 3030

@@ -8,14 +8,14 @@ from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
 from typing import Any, ClassVar, Final
 
-from labrys.control.choices import check_choice
+from labrys.control.base.choices import check_choice
 from labrys.control.environments.base import on_nodes
 from labrys.control.errors import UsageError
-from labrys.control.systems._limits import HasLimits
 from labrys.control.systems.builtin.mongodb_client import MongoDbClient
 from labrys.control.systems.builtin.mongodb_wire import Refusal
 from labrys.control.systems.health import stored_write_problem
-from labrys.control.systems.packaged import SHARES_FILES, PackagedSystem
+from labrys.control.systems.install.packaged import SHARES_FILES, PackagedSystem
+from labrys.control.systems.limits import HasLimits
 from labrys.control.systems.process_system import Access, Option
 from labrys.workloads.client import DefiniteError, IndefiniteError
 from labrys.workloads.store import Consistency

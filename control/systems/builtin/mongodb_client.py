@@ -11,9 +11,9 @@ from uuid import uuid4
 
 import bson
 
-from labrys.control.systems._clients.refusals import confirmed_refusal
 from labrys.control.systems.builtin.mongodb_wire import Connection, Refusal
-from labrys.control.systems.leading import Endpoint, LeaderClient
+from labrys.control.systems.clients.leading import Endpoint, LeaderClient
+from labrys.control.systems.clients.refusals import confirmed_refusal
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 
 _DATABASE: Final = "labrys"

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 import bson
 
-from labrys.control.systems.wire import Wire
+from labrys.control.systems.clients.wire import Wire
 
 _HEAD: Final = struct.Struct("<iiiiIB")
 """Length, request, the request that it answers, kind of message, flags, and the kind of what

@@ -10,13 +10,13 @@ from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar, Final, TypeVar
 
-from labrys.control.choices import check_choice
+from labrys.control.base.choices import check_choice
 from labrys.control.environments.base import on_nodes
 from labrys.control.errors import UsageError
-from labrys.control.systems._limits import HasLimits
 from labrys.control.systems.builtin.galera import ISOLATION
 from labrys.control.systems.health import stored_write_problem
-from labrys.control.systems.packaged import SHARES_FILES, PackagedSystem
+from labrys.control.systems.install.packaged import SHARES_FILES, PackagedSystem
+from labrys.control.systems.limits import HasLimits
 from labrys.control.systems.process_system import Access, Option
 from labrys.workloads.client import DefiniteError, IndefiniteError
 from labrys.workloads.store import Consistency

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from typing import Any, ClassVar, Final
 
 from labrys.control.systems.builtin.galera_client import GaleraClient, value_in
-from labrys.control.systems.leading import Endpoint, NodeAt, unknown_node
+from labrys.control.systems.clients.leading import Endpoint, NodeAt, unknown_node
 from labrys.workloads.client import IndefiniteError, UnavailableError
 
 _MEMBERS: Final = "performance_schema.replication_group_members"

@@ -15,11 +15,11 @@ from typing import Any, ClassVar, Final
 
 from labrys.control.environments.base import on_nodes
 from labrys.control.errors import ClusterError, UsageError
-from labrys.control.systems.builtin._pinned import DIGESTS, pinned
 from labrys.control.systems.builtin.nats_client import STREAM, NatsClient
+from labrys.control.systems.builtin.pinned import DIGESTS, pinned
+from labrys.control.systems.clients.wire import Wire
 from labrys.control.systems.health import _remove_durably, stored_write_problem
 from labrys.control.systems.process_system import Access, Option, ProcessSystem
-from labrys.control.systems.wire import Wire
 from labrys.workloads.client import IndefiniteError, UnavailableError
 from labrys.workloads.store import Consistency
 

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Any, Final, NamedTuple
 
-from labrys.control.systems.wire import Wire
+from labrys.control.systems.clients.wire import Wire
 from labrys.workloads.client import DefiniteError, IndefiniteError
 
 _NAME: Final = "labrys"

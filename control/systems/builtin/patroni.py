@@ -12,9 +12,9 @@ import requests
 
 from labrys.control.environments.base import on_nodes
 from labrys.control.errors import MachineError, UsageError
-from labrys.control.systems._limits import HasLimits
-from labrys.control.systems.as_installed import AsInstalled
 from labrys.control.systems.health import write_problem
+from labrys.control.systems.install.as_installed import AsInstalled
+from labrys.control.systems.limits import HasLimits
 from labrys.control.systems.process_system import Access, Option
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from typing import Any, Final
 import requests
 
 from labrys.control.systems.builtin.postgres_client import PostgresClient
-from labrys.control.systems.leading import NodeAt, unknown_node
+from labrys.control.systems.clients.leading import NodeAt, unknown_node
 from labrys.workloads.client import UnavailableError
 
 _ASKED_WITHIN_S: Final = 1.0

@@ -12,9 +12,9 @@ import requests
 
 from labrys.control.environments.base import on_nodes
 from labrys.control.errors import UsageError
-from labrys.control.systems import packages
-from labrys.control.systems._limits import HasLimits
-from labrys.control.systems.json_client import JsonClient
+from labrys.control.systems.clients.json_client import JsonClient
+from labrys.control.systems.install import packages
+from labrys.control.systems.limits import HasLimits
 from labrys.control.systems.process_system import Access, Option
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 from labrys.workloads.store import Consistency

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, ClassVar, Final
 
 import requests
 
-from labrys.control.choices import check_choice
+from labrys.control.base.choices import check_choice
 from labrys.control.errors import MachineError, UsageError
-from labrys.control.systems._limits import HasLimits
-from labrys.control.systems.as_installed import AsInstalled
 from labrys.control.systems.health import flush_files
+from labrys.control.systems.install.as_installed import AsInstalled
+from labrys.control.systems.limits import HasLimits
 from labrys.control.systems.process_system import Access, Option
 from labrys.workloads.client import DefiniteError, IndefiniteError
 

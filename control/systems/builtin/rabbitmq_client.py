@@ -18,7 +18,7 @@ _ERRORS: Final = (amqp.AMQPError, amqp.exceptions.MessageNacked, OSError)
 
 
 class RabbitMqClient:
-    """The queues of one broker, as `labrys.workloads.messages.Broker`."""
+    """The queues of one broker, as `labrys.workloads.builtin.messages.Broker`."""
 
     def __init__(self, endpoint: tuple[str, int], timeout_s: float, kind: str) -> None:
         """`kind` is the type of new queues."""

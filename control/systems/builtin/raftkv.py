@@ -14,10 +14,10 @@ import requests
 
 from labrys import node as node_package
 from labrys.checkers.checker import Checker
+from labrys.checkers.logs.checker import LogPatterns
 from labrys.checkers.run.agreement import Agreement
-from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.run.raft_log import RaftLog
-from labrys.control.choices import check_choice
+from labrys.control.base.choices import check_choice
 from labrys.control.environments.base import Environment, check, on_nodes
 from labrys.control.errors import ClusterError, UsageError
 from labrys.control.systems.aim import Aim
@@ -29,8 +29,8 @@ from labrys.node import limits
 from labrys.node.bugs import BUGS
 from labrys.node.probes import Probe
 from labrys.node.raft.messages import Entry, decode_message
-from labrys.workloads.http_store import KvClient
-from labrys.workloads.session_client import SessionClient
+from labrys.workloads.network.http_store import KvClient
+from labrys.workloads.network.session_client import SessionClient
 from labrys.workloads.store import OPERATIONS
 
 PEER_PORT: Final = 7000

@@ -13,12 +13,12 @@ from typing import Any, ClassVar, Final
 
 import msgspec
 
-from labrys.control.environments._backends.table import backend_of
+from labrys.control.environments.backends import backend_of
 from labrys.control.environments.base import on_nodes
-from labrys.control.systems._limits import HasLimits
 from labrys.control.systems.builtin.redis_wire import Refusal, Resp
-from labrys.control.systems.leading import Endpoint, LeaderClient
-from labrys.control.systems.packaged import PackagedSystem
+from labrys.control.systems.clients.leading import Endpoint, LeaderClient
+from labrys.control.systems.install.packaged import PackagedSystem
+from labrys.control.systems.limits import HasLimits
 from labrys.control.systems.process_system import Access, Option
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 from labrys.workloads.store import Consistency

@@ -6,7 +6,7 @@ know how often each one was sent. https://redis.io/docs/latest/develop/reference
 
 from typing import Any, Final
 
-from labrys.control.systems.wire import Wire
+from labrys.control.systems.clients.wire import Wire
 
 _BULK_MAX: Final = 1 << 24
 

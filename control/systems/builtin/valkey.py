@@ -2,7 +2,7 @@
 (docs/databases.md)."""
 
 from labrys.control.systems.builtin.redis import Redis
-from labrys.control.systems.packaged import SHARES_FILES
+from labrys.control.systems.install.packaged import SHARES_FILES
 
 
 class Valkey(Redis):

@@ -8,11 +8,11 @@ import socket
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, ClassVar, Final
 
-from labrys.control.environments._backends.table import backend_of
+from labrys.control.environments.backends import backend_of
 from labrys.control.environments.base import on_nodes
-from labrys.control.systems._limits import HasLimits
-from labrys.control.systems.as_installed import AsInstalled
 from labrys.control.systems.health import flush_files
+from labrys.control.systems.install.as_installed import AsInstalled
+from labrys.control.systems.limits import HasLimits
 from labrys.control.systems.process_system import Access, Option
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 from labrys.workloads.store import Consistency

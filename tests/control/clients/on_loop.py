@@ -2,8 +2,8 @@
 
 from greenlet import greenlet
 
-from labrys.control.clients._loop import Loop
-from labrys.workloads._network.sockets import current_loop
+from labrys.control.clients.loop import Loop
+from labrys.workloads.network.sockets import current_loop
 
 
 def on_loop(*calls):

@@ -7,19 +7,19 @@ from pkgutil import resolve_name
 
 import pytest
 
-from labrys.control.environments._backends import table
-from labrys.control.nemesis._timing.events import EVENTS
+from labrys.control.environments import backends as table
+from labrys.control.nemesis.events.events import EVENTS
 from labrys.control.nemesis.nemesis import PACKAGES
-from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 
-CONTROL = Path(table.__file__).parents[2]
+CONTROL = Path(table.__file__).parents[1]
 NAMES = {backend.env for backend in table.BACKENDS}
 NOT_ABOUT_A_BACKEND = {
-    "_compose/supported.py": "the driver of a volume",
-    "commands/_ci/origins.py": "the scheme of a URL",
-    "environments/docker/_containers/isolation.py": "the driver of a volume",
-    "systems/own_file.py": "validates only_env",
+    "spec/compose/supported.py": "the driver of a volume",
+    "cli/new/ci/origins.py": "the scheme of a URL",
+    "environments/docker/containers/isolation.py": "the driver of a volume",
+    "systems/user_code/own_file.py": "validates only_env",
 }
 WITH_IMAGE = """
 from labrys.system import ProcessSystem
@@ -65,7 +65,7 @@ def test_no_module_compares_the_name_of_an_environment():
         if may_name_one.search(text := path.read_text()) and compares_a_name(text)
     }
     # `placement` turns the flags into the environment, before there is a backend.
-    assert found == {*NOT_ABOUT_A_BACKEND, "spec/_scenario/placement.py"}
+    assert found == {*NOT_ABOUT_A_BACKEND, "spec/scenario/placement.py"}
 
 
 def test_every_backend_is_chosen_by_an_environment_and_a_system(tmp_path):

@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from labrys.checkers.run._logs.marks import STARTED
-from labrys.control.environments.docker._containers.output import Output
+from labrys.checkers.logs.marks import STARTED
+from labrys.control.environments.docker.containers.output import Output
 
 
 @pytest.mark.parametrize("batch_size", [1, 2, 9])

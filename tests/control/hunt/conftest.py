@@ -1,6 +1,6 @@
 import pytest
 
-from labrys.control._compose import contents
+from labrys.control.spec.compose import contents
 
 
 @pytest.fixture(autouse=True)

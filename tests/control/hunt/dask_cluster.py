@@ -10,7 +10,7 @@ from pathlib import Path
 
 from tests.whole_runs import eventually
 
-from labrys.control.sim.own.requirements import isolated
+from labrys.control.sim.programs.requirements import isolated
 
 DASK = Path(sys.executable).with_name("dask")
 _HIDE = 'mount -t tmpfs empty "$0" && exec "$@"'

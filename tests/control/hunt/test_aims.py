@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
+from labrys.control.base.interruption import Interruption
 from labrys.control.hunt import swarm
-from labrys.control.hunt._strategies import steady
-from labrys.control.interruption import Interruption
+from labrys.control.hunt.strategies import steady
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
 from labrys.control.systems.builtin.raftkv import RaftKv

@@ -6,12 +6,12 @@ import pytest
 from tests.control.hunt import sick_store
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.commands.cli import main
-from labrys.control.interruption import Interruption
-from labrys.control.judging._failures.suspects import suspect_checks
+from labrys.control.base.interruption import Interruption
+from labrys.control.cli.main import main
+from labrys.control.judging.failures.suspects import suspect_checks
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run.lifecycle import Outcome, run_test
-from labrys.control.sim.kernel._programs import log_budget
+from labrys.control.sim.kernel.programs import log_budget
 from labrys.control.spec.spec import resolve
 
 pytestmark = pytest.mark.integration(needs="simulator")

@@ -10,11 +10,11 @@ import pytest
 from tests.control.process_table import family, held_folders
 from tests.whole_runs import eventually
 
-from labrys.control.commands.cli import main
-from labrys.control.forking import _is_running
+from labrys.control.base.forking import _is_running
+from labrys.control.cli.main import main
+from labrys.control.experiments import workers
 from labrys.control.hunt import trial
 from labrys.control.run import lifecycle
-from labrys.control.run._experiments import workers
 
 pytestmark = pytest.mark.integration
 

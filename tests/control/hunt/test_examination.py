@@ -10,17 +10,18 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from tests.control.experiments.causes import test_causes
+from tests.control.experiments.causes.test_causes import IN_TURN, NAME, PAUSE, TEST, calls
 from tests.control.hunt.dask_cluster import dask_cluster
-from tests.control.run.causes import test_causes
-from tests.control.run.causes.test_causes import IN_TURN, NAME, PAUSE, TEST, calls
 from tests.whole_runs import labrys
 
-from labrys.control.commands.cli import main
-from labrys.control.hunt._workers.watch import Watch
+from labrys.control.cli.main import main
+from labrys.control.experiments import workers
+from labrys.control.experiments.causes import cause_search
+from labrys.control.experiments.shrinking import regression as _regression
+from labrys.control.hunt.workers.watch import Watch
 from labrys.control.run import lifecycle
-from labrys.control.run._deployment.deployment import Deployment
-from labrys.control.run._experiments import cause_search, workers
-from labrys.control.shrinking import _regression
+from labrys.control.run.deployment.deployment import Deployment
 
 pytestmark = pytest.mark.integration(needs="native")
 

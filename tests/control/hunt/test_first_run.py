@@ -7,7 +7,7 @@ import pytest
 from tests.control.hunt import sick_store
 from tests.whole_runs import labrys
 
-from labrys.control.hunt._search.first_run import FIRST_RUN
+from labrys.control.hunt.search.first_run import FIRST_RUN
 from labrys.control.hunt.trial import Trial
 from labrys.control.spec.spec import resolve
 

@@ -1,7 +1,7 @@
 """What a hunt prints of its failures."""
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.hunt._search.groups import group_lines, groups_of
+from labrys.control.hunt.search.groups import group_lines, groups_of
 from labrys.control.hunt.trial import Hunted
 
 

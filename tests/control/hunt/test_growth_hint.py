@@ -6,7 +6,7 @@ import pytest
 
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
-from labrys.control.hunt._search.growth import growth_hints
+from labrys.control.hunt.search.growth import growth_hints
 
 
 @pytest.mark.parametrize(

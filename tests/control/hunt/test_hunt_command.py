@@ -12,11 +12,11 @@ import pytest
 import yaml
 
 from labrys.checkers.verdict import Verdict
+from labrys.control.experiments.unfinished import unfinished_runs
 from labrys.control.hunt import command
 from labrys.control.hunt.tally import Tally
 from labrys.control.hunt.trial import Hunted, Trial
 from labrys.control.nemesis.nemesis import ALL
-from labrys.control.run._experiments.unfinished import unfinished_runs
 from labrys.control.spec.spec import resolve
 from labrys.control.store import run_directory
 from labrys.node.probes import Probe

@@ -7,9 +7,9 @@ import pytest
 from tests.control.run.loopback import LoopbackEnvironment
 from tests.whole_runs import labrys
 
-from labrys.control.commands.new import write
+from labrys.control.cli.new.command import write
 from labrys.control.errors import UsageError
-from labrys.control.hunt._search.coverage_summary import _SWARM_LINE
+from labrys.control.hunt.search.coverage_summary import _SWARM_LINE
 from labrys.control.hunt.swarm import vary
 from labrys.control.spec.spec import resolve
 from labrys.control.systems.example.mydb import MyDb

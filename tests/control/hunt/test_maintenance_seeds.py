@@ -5,7 +5,7 @@ from tests.control.hunt.test_small_seeds import MYDB, seeds
 from tests.control.hunt.test_strategies import CARDS, JOURNAL, SERVICES
 
 from labrys.control.hunt.swarm import vary
-from labrys.control.spec._scenario.timing import is_under_load
+from labrys.control.spec.scenario.timing import is_under_load
 from labrys.control.spec.spec import resolve
 
 pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("assumed_kernel")]

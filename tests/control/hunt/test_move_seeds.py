@@ -9,7 +9,7 @@ from tests.control.hunt.test_strategies import strategies
 from tests.control.sim.events.test_events import played
 from tests.control.sim.moves.test_moves_runs import RAFT
 
-from labrys.control.hunt._strategies.pairs import remaining_groups
+from labrys.control.hunt.strategies.pairs import remaining_groups
 from labrys.control.hunt.swarm import vary
 from labrys.control.spec.spec import resolve
 from labrys.control.suite.every_workload import trial_of_any

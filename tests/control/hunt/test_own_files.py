@@ -13,11 +13,11 @@ import pytest
 from tests.control.hunt.dask_cluster import dask_cluster
 from tests.whole_runs import eventually, labrys
 
+from labrys.control.base.forking import _children
 from labrys.control.errors import UsageError
-from labrys.control.forking import _children
-from labrys.control.hunt._workers import own_files as choice
-from labrys.control.hunt._workers.own_files import own_files
-from labrys.control.sim.own.requirements import isolated
+from labrys.control.hunt.dask import own_files as choice
+from labrys.control.hunt.dask.own_files import own_files
+from labrys.control.sim.programs.requirements import isolated
 from labrys.control.spec.spec import resolve
 
 pytestmark = pytest.mark.integration(needs="simulator")
@@ -137,7 +137,7 @@ def test_files_appear_in_a_folder_that_the_worker_lacks(tmp_path: Path, is_root:
     write(tmp_path, {"kept": "theirs", "both": "theirs"})
     program = f"""
 import os, subprocess
-from labrys.control.hunt._workers.mounts import File, Tree, is_here, show
+from labrys.control.hunt.dask.mounts import File, Tree, is_here, show
 script = File(b"#!/bin/sh\\ncat kept both; ls -A; cat .env", 0o700, 0)
 files = {{"/labrys-elsewhere/a/run": script, "{tmp_path}/both": File(b" ours ", 0o600, 0)}}
 tree = Tree(files, ["{tmp_path}/empty"], ["{tmp_path}/.env"])

@@ -6,10 +6,10 @@ import pytest
 import yaml
 from tests.whole_runs import labrys
 
-from labrys.control.commands import _nightly_suite
+from labrys.control.cli.new.ci import suite as _nightly_suite
 from labrys.control.errors import UsageError
 from labrys.control.hunt.swarm import vary
-from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import resolve
 
 JOURNAL = Path(__file__).parent / "operated" / "journal.py"

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from labrys.control.hunt._strategies import moves, table
+from labrys.control.hunt.strategies import moves, table
 from labrys.control.hunt.swarm import vary
-from labrys.control.nemesis._timing.events import asked
+from labrys.control.nemesis.events.events import asked
 from labrys.control.suite.every_workload import trial_of_any
 from labrys.control.systems import example
 

@@ -7,10 +7,10 @@ from tests.control.hunt.test_small_seeds import seeds
 from tests.whole_runs import labrys
 
 from labrys.control.errors import UsageError
-from labrys.control.hunt._search.stated_promises import lines
-from labrys.control.hunt._strategies.subject import Subject, wanted_kinds
-from labrys.control.hunt._workers.shared_set_ups import with_shared_set_up
+from labrys.control.hunt.search.stated_promises import lines
+from labrys.control.hunt.strategies.subject import Subject, wanted_kinds
 from labrys.control.hunt.swarm import vary
+from labrys.control.hunt.workers.shared_set_ups import with_shared_set_up
 from labrys.control.spec.spec import resolve
 
 pytestmark = pytest.mark.usefixtures("assumed_kernel")

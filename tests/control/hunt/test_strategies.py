@@ -10,7 +10,7 @@ from tests.control.sim.interactions.test_interactions import MAIL
 
 from labrys.control.errors import UsageError
 from labrys.control.hunt import command
-from labrys.control.hunt._strategies import subject, table
+from labrys.control.hunt.strategies import subject, table
 from labrys.control.hunt.swarm import _strategy_and_test, vary
 from labrys.control.hunt.trial import Trial
 from labrys.control.spec.spec import resolve

@@ -8,9 +8,9 @@ from tests.whole_runs import labrys
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
-from labrys.checkers.run._logs.marks import STARTED, End
-from labrys.checkers.run.logs import LogPatterns
-from labrys.control.hunt._search.survived import Error, Errors
+from labrys.checkers.logs.checker import LogPatterns
+from labrys.checkers.logs.marks import STARTED, End
+from labrys.control.hunt.search.survived import Error, Errors
 
 TRACE = ["Traceback (most recent call last):", '  File "db.py", line 7, in put', "KeyError: 1"]
 

@@ -10,13 +10,13 @@ import msgspec
 import pytest
 
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict, vacuous
+from labrys.control.experiments.attempt import Ended
 from labrys.control.hunt import command
-from labrys.control.hunt._workers import real_pool
 from labrys.control.hunt.tally import Tally
 from labrys.control.hunt.trial import Hunted, Trial
-from labrys.control.judging._deadline import out_of_time
-from labrys.control.judging._failures.suspects import suspect_checks
-from labrys.control.run.attempt import Ended
+from labrys.control.hunt.workers import real_pool
+from labrys.control.judging.deadline import out_of_time
+from labrys.control.judging.failures.suspects import suspect_checks
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import RunDirectory
 

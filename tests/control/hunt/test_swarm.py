@@ -3,13 +3,13 @@
 import msgspec
 import pytest
 
-from labrys.control.hunt._strategies.draw import WORKLOAD_OPTIONS
-from labrys.control.hunt._strategies.steady import NODES, OPERATIONS_MAX, TIMES
-from labrys.control.hunt._strategies.subject import ROUTINE
+from labrys.control.hunt.strategies.draw import WORKLOAD_OPTIONS
+from labrys.control.hunt.strategies.steady import NODES, OPERATIONS_MAX, TIMES
+from labrys.control.hunt.strategies.subject import ROUTINE
 from labrys.control.hunt.swarm import vary
-from labrys.control.nemesis.schedule import Rounds, Timetable
+from labrys.control.nemesis.timing.schedule import Rounds, Timetable
 from labrys.control.sim.raftkv.stage import SIM_PACKAGES
-from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import resolve
 from labrys.control.systems.builtin.raftkv_swarm import LIMITS, SYSTEM_OPTIONS
 from labrys.control.systems.example import mydb

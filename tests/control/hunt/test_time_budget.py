@@ -11,10 +11,10 @@ import pytest
 from tests.control.hunt.dask_cluster import dask_cluster
 from tests.whole_runs import LABRYS, labrys
 
-from labrys.control.commands.cli import main
+from labrys.control.cli.main import main
+from labrys.control.experiments import workers
 from labrys.control.hunt import trial
-from labrys.control.hunt._workers.watch import Watch
-from labrys.control.run._experiments import workers
+from labrys.control.hunt.workers.watch import Watch
 
 pytestmark = pytest.mark.integration
 

@@ -15,9 +15,9 @@ from tests.control.sim.moves.test_moves_runs import RAFT
 from tests.whole_runs import labrys
 
 from labrys.control.environments.scripts import search_path
-from labrys.control.hunt._strategies.subject import NO_GATES
+from labrys.control.hunt.strategies.subject import NO_GATES
 from labrys.control.hunt.swarm import vary
-from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import resolve
 from labrys.control.suite.every_workload import trial_of_any
 

@@ -2,15 +2,15 @@
 
 import msgspec
 import pytest
-from tests.checkers.test_crashes import SERVED
+from tests.checkers.logs.test_crashes import SERVED
 
 from labrys.checkers.checker import Evidence
-from labrys.checkers.run._logs.marks import STARTED, End
-from labrys.checkers.run.logs import LogPatterns
+from labrys.checkers.logs.checker import LogPatterns
+from labrys.checkers.logs.marks import STARTED, End
 from labrys.checkers.verdict import Verdict
-from labrys.control.judging._failures.known_bugs import absent_lines
-from labrys.control.judging._failures.names import failures_of, named_failures
-from labrys.control.judging._failures.triage import Judgement, triage
+from labrys.control.judging.failures.known_bugs import absent_lines
+from labrys.control.judging.failures.names import failures_of, named_failures
+from labrys.control.judging.failures.triage import Judgement, triage
 
 ANY_ABORT = "logs:the-process-had-ended-by-itself-with-signal-sigabrt"
 THROWN = "terminate called after throwing an instance of 'std::runtime_error'"

@@ -15,14 +15,13 @@ from tests.checkers.recorders import HABITS, Recorded, recorded
 from tests.control.judging.flags import reading
 
 from labrys.checkers.formats import event_lines
-from labrys.checkers.formats._streaming import spool
+from labrys.checkers.formats.streaming import spool
 from labrys.checkers.linearizability import kernel
-from labrys.checkers.live import columns
-from labrys.checkers.live._large import portions
-from labrys.checkers.live.register import Unfit
+from labrys.checkers.long import columns, portions
+from labrys.checkers.long.register import Unfit
 from labrys.checkers.verdict import Verdict
-from labrys.control.judging import check, check_file, strategies
-from labrys.control.judging._large import in_columns, in_pieces
+from labrys.control.judging.long import in_columns, in_pieces, strategies
+from labrys.control.judging.offline import check, check_file
 
 HOW = reading(model="cas-register", keyed=None)
 

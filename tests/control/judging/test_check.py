@@ -9,7 +9,7 @@ from tests.control.judging.flags import reading
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.errors import UsageError
-from labrys.control.judging.check import check_paths
+from labrys.control.judging.offline.check import check_paths
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import create_run
 

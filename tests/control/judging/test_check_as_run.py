@@ -5,12 +5,12 @@ from pathlib import Path
 
 import pytest
 from tests import whole_runs
+from tests.control.cli.stored_runs.test_export import labrys
 from tests.control.report.report_runs import make_run
-from tests.control.run.test_export import labrys
 
-from labrys.checkers.live.long_history import LongHistory
-from labrys.control._secrets import masking
-from labrys.control.store._files.masked import restored_file
+from labrys.checkers.long.long_history import LongHistory
+from labrys.control.base.secrets import masking
+from labrys.control.store.files.masked import restored_file
 
 LOST = [("write", 1, "ok", 1), ("read", None, "ok", 1), ("read", None, "ok", None)]
 STALE = [

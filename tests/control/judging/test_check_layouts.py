@@ -12,7 +12,7 @@ from tests.checkers.etcd_reports import recorded
 from tests.control.judging.flags import reading
 
 import labrys.checkers
-from labrys.control.commands.check import check
+from labrys.control.cli.check import check
 from labrys.control.errors import UsageError
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import create_run

@@ -8,13 +8,13 @@ from tests.control.judging.flags import reading
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import encode_op
-from labrys.checkers.live.long_history import LongHistory
+from labrys.checkers.long.long_history import LongHistory
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.assertions import Assertions
 from labrys.checkers.verdict import Verdict
 from labrys.control.errors import UsageError
-from labrys.control.judging._large.long_run import judge_long
-from labrys.control.judging.check import check_paths
+from labrys.control.judging.long.long_run import judge_long
+from labrys.control.judging.offline.check import check_paths
 from labrys.control.report.data.operations import Timeline
 from labrys.control.systems.registry import find_workload
 
@@ -85,7 +85,7 @@ def test_flags_that_do_not_fit_say_what_to_do():
 
 @pytest.mark.parametrize(("last", "verdict"), [(REFUSED, Verdict.VALID), (-20, Verdict.INVALID)])
 def test_long_history_is_checked_in_portions(tmp_path, monkeypatch, last, verdict):
-    monkeypatch.setattr("labrys.checkers.live.long_history._PORTION_BYTES", 10_000)
+    monkeypatch.setattr("labrys.checkers.long.long_history._PORTION_BYTES", 10_000)
     others = [call for number in range(1, 30) for call in spends(f"k{number}", REFUSED)]
     history = LongHistory(written(tmp_path, events(*spends("k0", last), *others)))
     workload: Any = find_workload(MODEL, "raftkv")

@@ -1,6 +1,6 @@
 """Bisection follows the same findings that hunts, suites and shrinking call failures."""
 
-from labrys.control.judging._failures.names import kinds_of
+from labrys.control.judging.failures.names import kinds_of
 
 
 def test_only_findings_that_convict_give_a_run_its_kinds() -> None:

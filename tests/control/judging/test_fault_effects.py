@@ -6,19 +6,19 @@ import pytest
 from tests.any_size import facts_of
 from tests.control.sim.sim_rig import running
 
-from labrys.checkers._support.fault_effects import EFFECTS, effects_of, effects_of_kind
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import History
 from labrys.checkers.op import NEMESIS, Op, OpType
+from labrys.checkers.support.fault_effects import EFFECTS, effects_of, effects_of_kind
 from labrys.checkers.verdict import CheckResult, Verdict
-from labrys.control.judging._rules.unreached import require_reach
+from labrys.control.judging.rules.unreached import require_reach
+from labrys.control.nemesis.faults.own import package_of
 from labrys.control.nemesis.ledger import Ledger, read_ledger
 from labrys.control.nemesis.nemesis import Nemesis, packages_for
-from labrys.control.nemesis.own import package_of
 from labrys.control.nemesis.package import Outcome
 from labrys.control.spec.spec import resolve
-from labrys.control.systems.own_fault import Fault
+from labrys.control.systems.user_code.own_fault import Fault
 
 NODES = ["n1", "n2", "n3"]
 SECOND_NS = 10**9

@@ -6,7 +6,7 @@ from tests.checkers.test_named_writes import WRITES, history_of
 
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.verdict import CheckResult, Verdict
-from labrys.control.judging.in_force import with_faults
+from labrys.control.judging.rules.in_force import with_faults
 
 
 @pytest.mark.parametrize("pause_s", [2.1, 3.1])

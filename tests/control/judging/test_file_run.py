@@ -20,13 +20,14 @@ from tests.checkers.etcd_reports import Report, recorded
 
 from labrys.checkers.formats import read
 from labrys.checkers.formats.event_lines import EventFile
-from labrys.control.commands.check import check
-from labrys.control.commands.export import export
-from labrys.control.commands.history import history
-from labrys.control.commands.serve import serve
-from labrys.control.commands.show import show
+from labrys.control.cli.check import check
+from labrys.control.cli.export import export
+from labrys.control.cli.history import history
+from labrys.control.cli.serve import serve
+from labrys.control.cli.show import show
 from labrys.control.errors import UsageError
-from labrys.control.judging import _deadline, memory
+from labrys.control.judging import deadline
+from labrys.control.judging.long import memory
 
 DATED = """client,op,key,value,start,end,status
 1,put,x,1,2026-01-01T10:00:00.000,2026-01-01T10:00:00.100,ok
@@ -226,7 +227,7 @@ def test_file_above_the_memory_limit_is_refused_unread(
 
 def test_reading_ends_at_the_time_limit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (file := tmp_path / "history.jsonl").write_text(WRITE)
-    monkeypatch.setattr(_deadline, "_GRACE_S", 0.01)
+    monkeypatch.setattr(deadline, "_GRACE_S", 0.01)
     monkeypatch.setattr(read, "_read_file", lambda *_: signal.pause())
     with pytest.raises(UsageError, match=r"more than 0.01 s; raise --check-timeout"):
         output(history, file, "--check-timeout", 0.01)

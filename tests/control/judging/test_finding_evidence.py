@@ -5,13 +5,13 @@ from msgspec.structs import replace
 from tests.checkers.played_run import Played
 
 from labrys.checkers.history import History
-from labrys.checkers.run._facts.losses import FileLoss, PowerLoss
-from labrys.checkers.run._facts.notes import Note, notes_of, with_notes
-from labrys.checkers.run._logs.marks import STARTED
+from labrys.checkers.logs.marks import STARTED
+from labrys.checkers.run.facts.losses import FileLoss, PowerLoss
+from labrys.checkers.run.facts.notes import Note, notes_of, with_notes
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
-from labrys.control.judging._rules.finding_evidence import with_evidence
+from labrys.control.judging.rules.finding_evidence import with_evidence
 from labrys.control.nemesis.ledger import Ledger, _read_losses
-from labrys.control.report.text import checker_lines
+from labrys.control.report.terminal.text import checker_lines
 
 
 def explained(finding, log=(), files=("wal",) * 5):

@@ -8,7 +8,7 @@ from labrys.checkers.checker import Limits
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import CheckResult, Verdict
-from labrys.control.interruption import Interruption
+from labrys.control.base.interruption import Interruption
 from labrys.control.judging.first_seen import first_seen_by
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve

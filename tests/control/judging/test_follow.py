@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 from tests.control.judging.flags import reading
 
-from labrys.control.judging import follow
-from labrys.control.judging._large import in_pieces
-from labrys.control.judging.check import check_paths
+from labrys.control.judging.long import in_pieces
+from labrys.control.judging.offline import follow
+from labrys.control.judging.offline.check import check_paths
 
 
 def event(kind: str, process: Any, f: str, value: Any, **more: Any) -> str:

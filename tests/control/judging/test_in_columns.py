@@ -15,11 +15,12 @@ from labrys.checkers.formats import event_lines
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.history import encode_op
 from labrys.checkers.linearizability.checker import Linearizable
-from labrys.checkers.live import columns
-from labrys.checkers.live.register import Unfit
+from labrys.checkers.long import columns
+from labrys.checkers.long.register import Unfit
 from labrys.checkers.verdict import CheckResult
-from labrys.control.judging import check_file, strategies
-from labrys.control.judging._large import in_columns as _in_columns
+from labrys.control.judging.long import in_columns as _in_columns
+from labrys.control.judging.long import strategies
+from labrys.control.judging.offline import check_file
 
 
 def event(kind: str, f: str, value: Any = None, process: Any = 0, **more: Any) -> dict[str, Any]:

@@ -9,7 +9,7 @@ from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
-from labrys.control.judging.in_force import with_faults
+from labrys.control.judging.rules.in_force import with_faults
 
 S = 10**9
 HISTORY = History(

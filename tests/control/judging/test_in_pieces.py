@@ -8,10 +8,9 @@ import pytest
 from tests.control.judging.flags import reading
 
 from labrys.checkers.formats import event_lines
-from labrys.checkers.live import columns
-from labrys.control.judging import memory, strategies
-from labrys.control.judging._large import in_pieces
-from labrys.control.judging.check import check_paths
+from labrys.checkers.long import columns
+from labrys.control.judging.long import in_pieces, memory, strategies
+from labrys.control.judging.offline.check import check_paths
 
 WRITES = "".join(
     f'{{"type":"{kind}","process":0,"f":"write","key":"k","value":{value}}}\n'

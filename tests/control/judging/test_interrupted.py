@@ -11,10 +11,10 @@ from tests.control.judging.flags import reading
 from labrys.checkers.checker import Evidence
 from labrys.checkers.guarantees.sql import Sql
 from labrys.checkers.history import History, encode_op
-from labrys.checkers.live.stream import Stream
+from labrys.checkers.long.stream import Stream
 from labrys.checkers.op import Op, OpType
-from labrys.control.judging import follow
-from labrys.control.judging.check import check_paths
+from labrys.control.judging.offline import follow
+from labrys.control.judging.offline.check import check_paths
 
 
 def followed(folder: Path, model: str, found: object) -> int:

@@ -16,13 +16,14 @@ from labrys.checkers.checker import Evidence, Limits
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.linearizability import checker, explain
 from labrys.checkers.linearizability.checker import Linearizable
-from labrys.checkers.live.long_history import LongHistory
+from labrys.checkers.long.long_history import LongHistory
 from labrys.checkers.run.perf import Perf
 from labrys.checkers.run.stats import Stats
 from labrys.checkers.verdict import CheckResult, Verdict
-from labrys.control.forking import apart
-from labrys.control.judging import _deadline, judge, memory
-from labrys.control.judging.check import check_paths
+from labrys.control.base.forking import apart
+from labrys.control.judging import deadline, judge
+from labrys.control.judging.long import memory
+from labrys.control.judging.offline.check import check_paths
 
 
 def history(*done: tuple[str, int]) -> str:
@@ -54,7 +55,7 @@ def test_reading_counts_for_the_time_limit(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     before = signal.getsignal(signal.SIGALRM), signal.getitimer(signal.ITIMER_REAL)[0] > 0
-    monkeypatch.setattr(_deadline, "_GRACE_S", 0.05)
+    monkeypatch.setattr(deadline, "_GRACE_S", 0.05)
     monkeypatch.setattr(EventFile, "pieces", endless)
     assert checked(STALE, tmp_path, 0.01) == 3
     assert "reached 0.01 s of checking\n    hint: raise --check-timeout" in capsys.readouterr().out
@@ -62,7 +63,7 @@ def test_reading_counts_for_the_time_limit(
 
 
 def test_checker_of_a_run_that_never_ends_is_undecided(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_deadline, "_GRACE_S", 0.05)
+    monkeypatch.setattr(deadline, "_GRACE_S", 0.05)
     monkeypatch.setattr(Linearizable, "check", endless)
     evidence = Evidence(limits=judge.limits(0.01, 4096))
     (result,) = judge._judge([Linearizable("register")], read_text(STALE), evidence).values()
@@ -72,7 +73,7 @@ def test_checker_of_a_run_that_never_ends_is_undecided(monkeypatch: pytest.Monke
 def test_violation_of_a_stored_run_outlasts_a_checker_that_never_ends(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(_deadline, "_GRACE_S", 0.02)
+    monkeypatch.setattr(deadline, "_GRACE_S", 0.02)
     monkeypatch.setattr(Stats, "check", endless)
     now = iter([0.0, 0.999, 2.0])
     limits = Limits(seconds=1, clock=lambda: next(now), started_at=0)

@@ -6,7 +6,7 @@ from labrys.checkers.catalogue import checker_for
 from labrys.checkers.checker import Evidence, run_checker
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
-from labrys.control.judging._large.long_run import judge_long
+from labrys.control.judging.long.long_run import judge_long
 
 
 def test_operations_within_one_millisecond_are_named_by_number(tmp_path):

@@ -13,22 +13,22 @@ import pytest
 from tests.control.judging.flags import reading
 
 from labrys.checkers.checker import Limits
-from labrys.checkers.formats._packed import read_text
+from labrys.checkers.formats.packed import read_text
 from labrys.checkers.history import HistoryError
-from labrys.checkers.live import checkpoints, long_history
-from labrys.checkers.live.long_history import LongHistory
-from labrys.checkers.live.register import Unfit
-from labrys.checkers.live.stream import Stream
+from labrys.checkers.long import checkpoints, long_history
+from labrys.checkers.long.long_history import LongHistory
+from labrys.checkers.long.register import Unfit
+from labrys.checkers.long.stream import Stream
 from labrys.checkers.run.quantiles import SHARES, Sample, quantile
 from labrys.checkers.verdict import CheckResult, Verdict
-from labrys.control.interruption import Interruption
-from labrys.control.judging import judge, memory, strategies
-from labrys.control.judging._large import in_pieces, long_run
-from labrys.control.judging.check import check_paths
+from labrys.control.base.interruption import Interruption
+from labrys.control.judging import judge
+from labrys.control.judging.long import in_pieces, long_run, memory, strategies
+from labrys.control.judging.offline.check import check_paths
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
-from labrys.control.store._files import history_files
+from labrys.control.store.files import history_files
 from labrys.control.store.run_directory import RunDirectory
 
 STORED = Path(__file__).parents[2] / "released" / "stored" / "2209df6" / "results"

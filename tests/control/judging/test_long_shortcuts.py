@@ -8,25 +8,25 @@ from tests.checkers.distinct_histories import distinct_register
 from tests.checkers.generate import as_history
 from tests.checkers.transaction_histories import as_txn_history, random_txns
 
-from labrys.checkers._responses.calls import Call
-from labrys.checkers._responses.calls_file import line_of
-from labrys.checkers._responses.checker import Responses
 from labrys.checkers.checker import Evidence, run_checker
 from labrys.checkers.formats import event_lines
 from labrys.checkers.history import History, encode_op
 from labrys.checkers.linearizability.checker import Linearizable
-from labrys.checkers.live._large import portions, search
-from labrys.checkers.live._large.shelf import Shelf
-from labrys.checkers.live.long_history import LongHistory
-from labrys.checkers.live.register import Rest
+from labrys.checkers.long import portions, search
+from labrys.checkers.long.idle_registers import Shelf
+from labrys.checkers.long.long_history import LongHistory
+from labrys.checkers.long.register import Rest
 from labrys.checkers.op import Op, OpType
+from labrys.checkers.responses.calls import Call
+from labrys.checkers.responses.calls_file import line_of
+from labrys.checkers.responses.checker import Responses
 from labrys.checkers.text import as_key
-from labrys.checkers.transactions import _packed_list
+from labrys.checkers.transactions import packed_list
 from labrys.checkers.transactions.checker import Transactions
 from labrys.checkers.transactions.levels import LEVELS
 from labrys.control.judging import judge
-from labrys.control.judging._large import long_run
-from labrys.control.judging._large.packed_transactions import PackedTransactions
+from labrys.control.judging.long import long_run
+from labrys.control.judging.long.packed_transactions import PackedTransactions
 
 
 @pytest.fixture
@@ -113,7 +113,7 @@ def test_the_shelf_returns_what_it_was_given():
 
 @pytest.mark.parametrize("data", ["list-append", "rw-register"])
 def test_packed_transactions_get_the_same_result(stored, share, monkeypatch, data):
-    monkeypatch.setattr(_packed_list, "_BLOCK", 2)
+    monkeypatch.setattr(packed_list, "_BLOCK", 2)
     for rng in map(random.Random, share(300)):
         history = as_txn_history(random_txns(rng, data))
         checker = Transactions(data, rng.choice([*LEVELS]))

@@ -10,8 +10,8 @@ from tests.control.judging.flags import reading
 from labrys.checkers.checker import Evidence, run_checker
 from labrys.checkers.history import History
 from labrys.checkers.verdict import CheckResult, Verdict
-from labrys.control.judging import memory as of_process
-from labrys.control.judging.check import check_paths
+from labrys.control.judging.long import memory as of_process
+from labrys.control.judging.offline.check import check_paths
 
 EVENT = '{"type":"invoke","process":0,"f":"read","value":%s}\n'
 

@@ -12,21 +12,21 @@ from tests.checkers.played_run import Played
 
 import labrys.checkers.run
 from labrys.checkers import kinds
-from labrys.checkers._support.reads import is_of_run
 from labrys.checkers.by_key import LOST_AT
 from labrys.checkers.checker import Evidence, Limits
 from labrys.checkers.history import HEAL, PHASE, History
+from labrys.checkers.logs.checker import LogPatterns
+from labrys.checkers.logs.marks import TOO_EARLY
 from labrys.checkers.op import NEMESIS, Op, OpType
-from labrys.checkers.run._facts.losses import FileLoss, PowerLoss
-from labrys.checkers.run._logs.marks import TOO_EARLY
+from labrys.checkers.run.facts.losses import FileLoss, PowerLoss
 from labrys.checkers.run.liveness import NotRecovered
-from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.run.measure import Measuring
+from labrys.checkers.support.reads import is_of_run
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.judging import judge
-from labrys.control.judging._rules.causes import hint_at_cache
-from labrys.control.judging._rules.order import EXPLANATIONS
-from labrys.control.judging._rules.remarks import LOG, Awaited, Ending, Remark, Wait
+from labrys.control.judging.rules.causes import hint_at_cache
+from labrys.control.judging.rules.order import EXPLANATIONS
+from labrys.control.judging.rules.remarks import LOG, Awaited, Ending, Remark, Wait
 from labrys.control.spec.spec import resolve
 
 SPEC = resolve({"env": "sim", "nodes": 3, "seed": 1, "no_invariants": True})
@@ -122,7 +122,7 @@ def test_every_checker_of_runs_declares_what_it_reads():
         for _, cls in inspect.getmembers(importlib.import_module(module.name), inspect.isclass)
         if cls.__module__ == module.name and hasattr(cls, "check") and cls is not Measuring
     }
-    assert LogPatterns in classes
+    classes.add(LogPatterns)
     assert [cls for cls in classes if not is_of_run(cls.__new__(cls))] == []
 
 

@@ -9,7 +9,7 @@ from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import CheckResult, Verdict
-from labrys.control.judging.when_lost import with_time_of_loss
+from labrys.control.judging.rules.when_lost import with_time_of_loss
 
 S = 1_000_000_000
 LOST = (4.0, 4.5, 6.8)

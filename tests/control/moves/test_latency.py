@@ -1,7 +1,7 @@
 """The latency that moves measure."""
 
-from labrys.control._moves.latency import Latency
-from labrys.control._moves.nodes import MS_NS
+from labrys.control.moves.latency import Latency
+from labrys.control.moves.nodes import MS_NS
 
 
 def after(*writes_ms):

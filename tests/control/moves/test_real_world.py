@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from labrys.control._moves.real_world import RealWorld
+from labrys.control.moves.real_world import RealWorld
 
 
 @pytest.fixture

@@ -11,13 +11,13 @@ from tests.control.nemesis.probes import Sleepers
 
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.op import OpType
-from labrys.control.disks.layer import Layer
 from labrys.control.environments.base import Environment
 from labrys.control.errors import ClusterError
-from labrys.control.nemesis.fault_plan import PlannedFault, check_plan
+from labrys.control.nemesis.disks.layer import Layer
 from labrys.control.nemesis.ledger import Ledger, read_ledger
 from labrys.control.nemesis.nemesis import Nemesis, build_packages
 from labrys.control.nemesis.package import FaultPackage
+from labrys.control.nemesis.timing.fault_plan import PlannedFault, check_plan
 
 Seen = dict[str, Any]
 """What is true of one node. An aspect that cannot be observed is left out."""

@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from labrys.control.nemesis._timing.activity_places import PlacesOfActivity
+from labrys.control.nemesis.timing.episodes.activity_places import PlacesOfActivity
 
 
 def hit(places, steps, seed, gap_s=0.0):

@@ -17,17 +17,17 @@ import yaml
 from tests.control.nemesis.test_rounds import SECOND, faults, kind, starts
 
 from labrys.checkers.op import NEMESIS, Op, OpType
+from labrys.control.base.interruption import Interruption
 from labrys.control.errors import UsageError
-from labrys.control.interruption import Interruption
-from labrys.control.nemesis._timing.application import ApplicationRounds
-from labrys.control.nemesis._timing.pace import InRounds, Pace
-from labrys.control.nemesis._timing.progress import Progress
-from labrys.control.nemesis._timing.watches import RequestWatch, Wish
-from labrys.control.nemesis.fault_plan import _at_their_places
+from labrys.control.experiments.shrinking.smaller import explicit, with_faults
+from labrys.control.nemesis.events.watches import RequestWatch, Wish
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.nemesis.schedule import Timetable
+from labrys.control.nemesis.timing.episodes.application import ApplicationRounds
+from labrys.control.nemesis.timing.fault_plan import _at_their_places
+from labrys.control.nemesis.timing.pace import InRounds, Pace
+from labrys.control.nemesis.timing.progress import Progress
+from labrys.control.nemesis.timing.schedule import Timetable
 from labrys.control.run.lifecycle import Outcome, run_test
-from labrys.control.shrinking.smaller import explicit, with_faults
 from labrys.control.spec.spec import Spec, rerun_command, resolve, to_yaml
 from labrys.workloads import generator as gen
 from labrys.workloads.generator.simulate import simulate

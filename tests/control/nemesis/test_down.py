@@ -12,11 +12,11 @@ from tests.control.nemesis.nemesis_fakes import FIVE, FakeSystem, LimitedEnviron
 
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.control.environments.process import State
+from labrys.control.nemesis.faults.own import package_of
 from labrys.control.nemesis.ledger import Ledger
 from labrys.control.nemesis.nemesis import PACKAGES, Nemesis, build_packages
-from labrys.control.nemesis.own import package_of
 from labrys.control.nemesis.package import KEPT_DOWN
-from labrys.control.systems.own_fault import Fault
+from labrys.control.systems.user_code.own_fault import Fault
 
 PLANS: dict[str, dict[str, Any]] = {
     "disk": {"mode": "slow", "slow_ms": 20},
@@ -88,9 +88,9 @@ class Rig:
 @pytest.fixture
 def rig(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Rig]:
     for module in ("disk", "power"):
-        monkeypatch.setattr(f"labrys.control.nemesis.storage.{module}.Layer", HealthyLayer)
-    monkeypatch.setattr("labrys.control.nemesis.process.oom.DIES_WITHIN_S", 0)
-    monkeypatch.setattr("labrys.control.nemesis.storage.corrupt.Corrupt._mark_of", _mark_of)
+        monkeypatch.setattr(f"labrys.control.nemesis.faults.{module}.Layer", HealthyLayer)
+    monkeypatch.setattr("labrys.control.nemesis.faults.oom.DIES_WITHIN_S", 0)
+    monkeypatch.setattr("labrys.control.nemesis.faults.corrupt.Corrupt._mark_of", _mark_of)
     with Ledger(tmp_path / "faults.jsonl", lambda: 0) as ledger:
         made = Rig(ledger)
         yield made

@@ -4,11 +4,11 @@ from typing import Any
 
 import pytest
 
-from labrys.control.disks import layer
 from labrys.control.errors import UsageError
+from labrys.control.experiments.single import without_impossible
+from labrys.control.nemesis.disks import layer
+from labrys.control.nemesis.faults.pause import Pause
 from labrys.control.nemesis.nemesis import assert_possible
-from labrys.control.nemesis.process.pause import Pause
-from labrys.control.run.command import without_impossible
 from labrys.control.spec.spec import resolve
 
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from tests.control.environments.inside import run_inside
 
-from labrys.control.nemesis.network.partition import SHAPES
+from labrys.control.nemesis.faults.partition import SHAPES
 
 pytestmark = [
     pytest.mark.integration(needs="netns"),
@@ -20,7 +20,7 @@ from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.control.nemesis.ledger import Ledger, read_ledger
 from labrys.control.nemesis.network import grudge as grudges
 from labrys.control.nemesis.nemesis import Nemesis, build_packages
-from labrys.control.nemesis.network.partition import SHAPES, Partition, PartitionOptions
+from labrys.control.nemesis.faults.partition import SHAPES, Partition, PartitionOptions
 from labrys.control.environments.process import State
 from tests.control.nemesis.probes import Mesh, Sleepers
 

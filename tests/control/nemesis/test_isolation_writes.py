@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from labrys.checkers.op import OpType
-from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import resolve
 from labrys.workloads import generator
 from labrys.workloads.generator.simulate import simulate

@@ -1,6 +1,6 @@
 """The places at which faults fall in a program that compacts after every hundredth write."""
 
-from labrys.control.nemesis._timing.maintenance_places import MaintenancePlaces
+from labrys.control.nemesis.timing.maintenance_places import MaintenancePlaces
 
 ROUTINE = ["write wal-7", "flush wal-7"]
 COMPACTION = ["write .tmpAbCxyZ", "write .tmpAbCxyZ", "rename .tmpAbCxyZ", "remove wal-6"]

@@ -8,9 +8,9 @@ import pytest
 import yaml
 
 from labrys.control.errors import UsageError
-from labrys.control.nemesis._timing import moves
-from labrys.control.nemesis._timing.drawn_moves import drawn_moves
-from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.nemesis.timing.moves import moves
+from labrys.control.nemesis.timing.moves.drawn_moves import drawn_moves
+from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import read_spec, rerun_command, resolve, to_yaml
 
 BASE = {"env": "sim", "nodes": 3, "seed": 1}

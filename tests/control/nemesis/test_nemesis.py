@@ -19,6 +19,9 @@ from labrys.control.environments.process import State
 from labrys.control.errors import ClusterError, MachineError, UsageError
 from labrys.control.nemesis import aimed
 from labrys.control.nemesis.aimed import AimedOptions
+from labrys.control.nemesis.faults.kill import Kill
+from labrys.control.nemesis.faults.partition import GROUPS
+from labrys.control.nemesis.faults.pause import Pause
 from labrys.control.nemesis.ledger import Ledger, in_force, read_ledger
 from labrys.control.nemesis.nemesis import (
     PACKAGES,
@@ -27,11 +30,8 @@ from labrys.control.nemesis.nemesis import (
     build_packages,
     parse_faults,
 )
-from labrys.control.nemesis.network.partition import GROUPS
-from labrys.control.nemesis.process.kill import Kill
-from labrys.control.nemesis.process.pause import Pause
-from labrys.control.nemesis.schedule import Timetable
-from labrys.control.nemesis.targets import TARGETS
+from labrys.control.nemesis.targets.nodes import TARGETS
+from labrys.control.nemesis.timing.schedule import Timetable
 from labrys.workloads import generator as gen
 from labrys.workloads.generator.simulate import simulate
 

@@ -12,11 +12,11 @@ from tests.control.sim.sim_rig import running
 from tests.whole_runs import labrys
 
 from labrys.checkers.op import OpType
-from labrys.control.nemesis.fault_plan import PlannedFault
+from labrys.control.nemesis.faults.own import package_of
 from labrys.control.nemesis.ledger import Ledger, read_ledger
 from labrys.control.nemesis.nemesis import Nemesis
-from labrys.control.nemesis.own import package_of
-from labrys.control.systems.own_fault import Fault
+from labrys.control.nemesis.timing.fault_plan import PlannedFault
+from labrys.control.systems.user_code.own_fault import Fault
 
 KINDS = (
     *("kill", "power", "restart", "restart-storm", "oom", "pause", "pause", "freeze", "freeze"),

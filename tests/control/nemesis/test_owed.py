@@ -12,18 +12,18 @@ from tests.whole_runs import labrys
 
 from labrys.checkers.op import NEMESIS, Op
 from labrys.control.environments.process import State
-from labrys.control.nemesis._timing.owed import (
+from labrys.control.experiments.replay.replay import as_recorded
+from labrys.control.nemesis.ledger import Ledger
+from labrys.control.nemesis.nemesis import Nemesis, build_packages
+from labrys.control.nemesis.timing.fault_plan import PlannedFault
+from labrys.control.nemesis.timing.owed import (
     Owed,
     Retries,
     WithOwedFaults,
     first_steps,
     listed_steps,
 )
-from labrys.control.nemesis.fault_plan import PlannedFault
-from labrys.control.nemesis.ledger import Ledger
-from labrys.control.nemesis.nemesis import Nemesis, build_packages
-from labrys.control.nemesis.schedule import Timetable
-from labrys.control.run.replay import as_recorded
+from labrys.control.nemesis.timing.schedule import Timetable
 from labrys.control.store.run_directory import RunDirectory
 from labrys.workloads import generator
 from labrys.workloads.generator.context import NEMESIS_MASK, Context

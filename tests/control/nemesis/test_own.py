@@ -10,13 +10,13 @@ from tests.control.run.loopback import LoopbackEnvironment
 from labrys.checkers.fault import FaultStage
 from labrys.control.environments.process import State
 from labrys.control.errors import ClusterError, UsageError
-from labrys.control.heal.own_faults import undo_own
+from labrys.control.nemesis.faults.own import package_of
 from labrys.control.nemesis.ledger import Ledger
 from labrys.control.nemesis.nemesis import assert_possible, build_packages, packages_for
-from labrys.control.nemesis.own import package_of
+from labrys.control.run.heal.own_faults import undo_own
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import create_run
-from labrys.control.systems.own_fault import Fault, name_of
+from labrys.control.systems.user_code.own_fault import Fault, name_of
 
 FILE = """\
 from pathlib import Path

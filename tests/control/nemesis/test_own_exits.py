@@ -7,7 +7,7 @@ from os import kill
 import pytest
 from tests.whole_runs import WholeRun
 
-from labrys.control.systems._programs.fault_limits import only_sends_requests
+from labrys.control.systems.user_code.fault_limits import only_sends_requests
 from labrys.system import Fault, ProcessSystem
 
 SERVICE = """

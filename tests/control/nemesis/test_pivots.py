@@ -9,12 +9,12 @@ from tests.control.nemesis.nemesis_fakes import FakeEnvironment, FakeSystem
 
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.control.errors import UsageError
-from labrys.control.nemesis._timing.pace import InRounds, Pace
-from labrys.control.nemesis._timing.pivots import STYLES, Pivots
-from labrys.control.nemesis._timing.progress import Progress
 from labrys.control.nemesis.nemesis import build_packages
 from labrys.control.nemesis.network import grudge
-from labrys.control.nemesis.schedule import Timetable
+from labrys.control.nemesis.timing.pace import InRounds, Pace
+from labrys.control.nemesis.timing.pivots import STYLES, Pivots
+from labrys.control.nemesis.timing.progress import Progress
+from labrys.control.nemesis.timing.schedule import Timetable
 from labrys.control.spec.spec import node_names, rerun_command, resolve
 from labrys.workloads import generator as gen
 from labrys.workloads.generator.simulate import simulate

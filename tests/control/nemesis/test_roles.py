@@ -5,14 +5,14 @@ from unittest.mock import create_autospec
 import pytest
 from tests.control.nemesis.nemesis_fakes import FIVE, FakeEnvironment, FakeSystem
 
+from labrys.control.base.node_names import NOT_FOR_ROLES
 from labrys.control.errors import UsageError
-from labrys.control.judging.in_force import Applied
-from labrys.control.nemesis.fault_plan import PlannedFault, play
+from labrys.control.judging.rules.in_force import Applied
+from labrys.control.nemesis.faults.partition import SHAPES
 from labrys.control.nemesis.nemesis import build_packages
 from labrys.control.nemesis.network.net import Mute, Net
-from labrys.control.nemesis.network.partition import SHAPES
-from labrys.control.nemesis.targets import ALL_TARGETS
-from labrys.control.node_names import NOT_FOR_ROLES
+from labrys.control.nemesis.targets.nodes import ALL_TARGETS
+from labrys.control.nemesis.timing.fault_plan import PlannedFault, play
 from labrys.control.report.labels import plan_text
 from labrys.control.spec.faults_notation import faults_notation, parse_faults_notation
 from labrys.control.spec.spec import resolve

@@ -10,10 +10,10 @@ import pytest
 
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.run.stats import OK_MIN
-from labrys.control.nemesis._timing.pace import InRounds, Pace
-from labrys.control.nemesis._timing.progress import Progress
-from labrys.control.nemesis._timing.rounds import MixedRounds
-from labrys.control.nemesis.schedule import Timetable
+from labrys.control.nemesis.timing.pace import InRounds, Pace
+from labrys.control.nemesis.timing.progress import Progress
+from labrys.control.nemesis.timing.rounds import MixedRounds
+from labrys.control.nemesis.timing.schedule import Timetable
 from labrys.workloads import generator as gen
 from labrys.workloads.generator.simulate import simulate
 

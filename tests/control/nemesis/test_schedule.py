@@ -13,9 +13,9 @@ from tests.control.nemesis.nemesis_fakes import FIVE, FakeEnvironment, FakeSyste
 
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.fault_plan import PlannedFault, faults_of, play
 from labrys.control.nemesis.nemesis import build_packages, parse_faults
-from labrys.control.nemesis.schedule import Rounds, Timetable, compose
+from labrys.control.nemesis.timing.fault_plan import PlannedFault, faults_of, play
+from labrys.control.nemesis.timing.schedule import Rounds, Timetable, compose
 from labrys.control.spec.spec import read_spec, rerun_command, resolve, to_yaml
 from labrys.control.store.plans import read_plan
 from labrys.workloads import generator as gen

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from labrys.control.nemesis.network.grudge import majority
-from labrys.control.nemesis.targets import (
+from labrys.control.nemesis.targets.nodes import (
     ALL_TARGETS,
     WITH_LEADER,
     WITHOUT_LEADER,

@@ -8,7 +8,7 @@ import pytest
 from starlette.testclient import TestClient
 from tests.control.report.report_runs import make_run
 
-from labrys.control.commands.cli import main
+from labrys.control.cli.main import main
 from labrys.control.viewer.app import make_app
 
 GOOD = "register/20260305T050607Z-1"

@@ -13,7 +13,7 @@ from tests.control.report.report_runs import make_run
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import encode_op
 from labrys.checkers.op import Op, OpType
-from labrys.control.commands.cli import main
+from labrys.control.cli.main import main
 from labrys.control.report.comparison import Comparison, compare
 from labrys.control.store.run_files import read_run
 

@@ -8,11 +8,11 @@ import pytest
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
-from labrys.control.report._diagram import rows
-from labrys.control.report._diagram.page import diagram_page
-from labrys.control.report._diagram.rows import Focus, diagram_of
-from labrys.control.sim._inspection.tracer import Tracer
-from labrys.control.store._files.trace import Kind
+from labrys.control.report.diagram import rows
+from labrys.control.report.diagram.page import diagram_page
+from labrys.control.report.diagram.rows import Focus, diagram_of
+from labrys.control.sim.inspection.tracer import Tracer
+from labrys.control.store.files.trace import Kind
 
 MS = 1_000_000
 

@@ -5,8 +5,8 @@ import json
 import pytest
 from click.testing import CliRunner
 
-from labrys.control.commands.cli import cli
-from labrys.control.report.data._long_lists import excerpt
+from labrys.control.cli.main import cli
+from labrys.control.report.data.long_lists import excerpt
 
 WRITTEN = [*range(101, 181)]
 

@@ -4,8 +4,8 @@ import random
 
 import pytest
 
-from labrys.control.report._diagram.payloads import LINE_CHARS_MAX, Payloads
-from labrys.control.store._files.trace import Message
+from labrys.control.report.diagram.payloads import LINE_CHARS_MAX, Payloads
+from labrys.control.store.files.trace import Message
 
 
 def line(data: bytes) -> str:

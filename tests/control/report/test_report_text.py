@@ -12,10 +12,10 @@ from tests.control.report.report_runs import RERUN, make_run
 
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
-from labrys.control.report import text
-from labrys.control.report.anomaly_text import story
 from labrys.control.report.data.build import report_data
-from labrys.control.report.lanes import lanes
+from labrys.control.report.terminal import text
+from labrys.control.report.terminal.anomaly_text import story
+from labrys.control.report.terminal.lanes import lanes
 from labrys.control.store.run_directory import Recorder
 from labrys.control.store.run_files import Results, read_run
 

@@ -4,11 +4,11 @@ from tests.control.report import anomaly_runs
 from tests.workloads.promises.in_memory import TIMEOUT, history_of
 
 from labrys.checkers.verdict import Finding
-from labrys.control.judging._failures.names import sentences_of
+from labrys.control.judging.failures.names import sentences_of
 from labrys.control.report.anomaly import Exhibit
-from labrys.control.report.data._witness import with_open_calls
 from labrys.control.report.data.operations import Timeline
-from labrys.control.report.text import run_page
+from labrys.control.report.data.witness import with_open_calls
+from labrys.control.report.terminal.text import run_page
 from labrys.control.store.run_directory import RunDirectory
 
 

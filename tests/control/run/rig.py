@@ -8,11 +8,11 @@ import pytest
 from tests.control.run.loopback import LoopbackEnvironment
 
 from labrys.checkers.op import Op
+from labrys.control.base.interruption import Interruption
 from labrys.control.environments import process
 from labrys.control.environments import registry as environments
 from labrys.control.environments.process import State
-from labrys.control.interruption import Interruption
-from labrys.control.run._deployment import deployment
+from labrys.control.run.deployment import deployment
 from labrys.control.run.lifecycle import Outcome, run_test
 from labrys.control.spec.spec import resolve
 

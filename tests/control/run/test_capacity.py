@@ -8,11 +8,11 @@ from tests.control.suite.suite_command import Suite
 from tests.whole_runs import labrys
 
 from labrys.checkers.op import NEMESIS, Op, OpType
-from labrys.control.interruption import Interruption
-from labrys.control.judging import memory
-from labrys.control.run._lifecycle import capacity
-from labrys.control.run._lifecycle.stop import Reason, Stop
-from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.base.interruption import Interruption
+from labrys.control.judging.long import memory
+from labrys.control.run.steps import capacity
+from labrys.control.run.steps.stop import Reason, Stop
+from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import resolve
 
 WEAK = {"workload": "list-append", "workload_options": {"level": "serializable"}}

@@ -8,9 +8,9 @@ from tests.whole_runs import LABRYS
 
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import CheckResult, Verdict
-from labrys.control.judging._failures.conclusion import answer
-from labrys.control.judging._failures.names import named_reason
-from labrys.control.report._wording.progress import HEARTBEAT_S, Heartbeat
+from labrys.control.judging.failures.conclusion import answer
+from labrys.control.judging.failures.names import named_reason
+from labrys.control.report.terminal.progress import HEARTBEAT_S, Heartbeat
 from labrys.control.store.results import Results
 
 pytestmark = pytest.mark.integration

@@ -8,12 +8,11 @@ import pytest
 from tests.control.judging.flags import reading
 from tests.control.run.rig import Rig
 
-from labrys.checkers.live import long_history
-from labrys.checkers.live._large import events
-from labrys.control.judging.check import check_paths
+from labrys.checkers.long import events, long_history
+from labrys.control.judging.offline.check import check_paths
 from labrys.control.run import lifecycle
-from labrys.control.run._diagnostics import doubts, node_probe
-from labrys.control.run._lifecycle.main_phase import MainPhase
+from labrys.control.run.diagnostics import doubts, node_probe
+from labrys.control.run.steps.main_phase import MainPhase
 from labrys.workloads import generator
 
 pytestmark = pytest.mark.integration

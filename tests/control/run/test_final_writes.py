@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 import labrys
-from labrys.control.interruption import Interruption
-from labrys.control.report.text import reason
+from labrys.control.base.interruption import Interruption
+from labrys.control.report.terminal.text import reason
 from labrys.control.run import lifecycle
 from labrys.control.spec.spec import resolve
 

@@ -8,14 +8,14 @@ import pytest
 
 from labrys.checkers.history import HEAL
 from labrys.checkers.op import Op, OpType
+from labrys.control.base.interruption import Interruption
 from labrys.control.errors import UsageError
-from labrys.control.interruption import Interruption
-from labrys.control.nemesis.fault_plan import _at_their_places
+from labrys.control.experiments.replay.replay import as_recorded, compared
+from labrys.control.experiments.shrinking.smaller import explicit
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.storage.corrupt_plan import FLIP
+from labrys.control.nemesis.timing.fault_plan import _at_their_places
 from labrys.control.run.lifecycle import Outcome, run_test
-from labrys.control.run.replay import as_recorded, compared
-from labrys.control.shrinking.smaller import explicit
 from labrys.control.spec.spec import Spec, rerun_command, resolve, to_yaml
 
 pytestmark = pytest.mark.integration

@@ -5,7 +5,7 @@ import json
 import pytest
 from tests.whole_runs import WholeRun, labrys
 
-from labrys.control.interruption import Interruption
+from labrys.control.base.interruption import Interruption
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
 

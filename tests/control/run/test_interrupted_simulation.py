@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from labrys.control.interruption import Interruption
+from labrys.control.base.interruption import Interruption
 from labrys.control.run.lifecycle import run_test
 from labrys.control.sim.simulator import World
 from labrys.control.spec.spec import resolve

@@ -20,8 +20,8 @@ from labrys.checkers.history import decode_op, read_history
 from labrys.checkers.op import Op
 from labrys.control.environments import process
 from labrys.control.judging import judge
-from labrys.control.judging._flags import parse_reading
-from labrys.control.judging.check import check_paths
+from labrys.control.judging.offline.check import check_paths
+from labrys.control.judging.offline.flags import parse_reading
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.nemesis import Nemesis
 from labrys.control.run import lifecycle

@@ -8,7 +8,7 @@ from contextlib import ExitStack
 import pytest
 from tests.whole_runs import eventually
 
-from labrys.control.run._diagnostics import node_waits
+from labrys.control.run.diagnostics import node_waits
 
 HANGS = """
 import socket, sys, threading

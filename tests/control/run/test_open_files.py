@@ -4,9 +4,9 @@ import resource
 
 import pytest
 
-from labrys.control._host.open_files import make_room_for
+from labrys.control.base.host.open_files import make_room_for
+from labrys.control.base.interruption import Interruption
 from labrys.control.errors import MachineError
-from labrys.control.interruption import Interruption
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
 

@@ -10,7 +10,7 @@ from tests.matrix.table import marks_of
 from tests.whole_runs import labrys
 
 from labrys.control.errors import UsageError
-from labrys.control.run._diagnostics.node_capture import OwnTraffic
+from labrys.control.run.diagnostics.node_capture import OwnTraffic
 from labrys.control.spec.spec import resolve
 
 

@@ -12,18 +12,18 @@ import pytest
 from tests.whole_runs import labrys
 
 from labrys.control.environments.docker import engine
-from labrys.control.environments.docker._containers.images import images_of
-from labrys.control.environments.docker.discovery import SERVICE
+from labrys.control.environments.docker.containers.discovery import SERVICE
+from labrys.control.environments.docker.containers.images import images_of
 from labrys.control.errors import UsageError
+from labrys.control.experiments.replay.replay import after_invalid, recorded_for
 from labrys.control.report.from_here import from_here
-from labrys.control.report.text import run_page
-from labrys.control.run._diagnostics.tested import record_tested
-from labrys.control.run.replay import after_invalid, recorded_for
+from labrys.control.report.terminal.text import run_page
+from labrys.control.run.diagnostics.tested import record_tested
 from labrys.control.run.versions import _changed, _changed_here
-from labrys.control.spec._project.tested import read_tested
+from labrys.control.spec.project.tested import read_tested
 from labrys.control.spec.spec import read_spec, rerun_command, resolve
-from labrys.control.store._provenance import git as _git
-from labrys.control.store._provenance.record import write_tested
+from labrys.control.store.provenance import git as _git
+from labrys.control.store.provenance.record import write_tested
 from labrys.control.store.run_directory import (
     RunDirectory,
     all_runs,
@@ -32,10 +32,10 @@ from labrys.control.store.run_directory import (
     find_run,
 )
 from labrys.control.store.run_files import read_run
-from labrys.control.systems import own_file
-from labrys.control.systems._programs import checksums
-from labrys.control.systems._programs.run_code import trusting
+from labrys.control.systems.install import checksums
 from labrys.control.systems.registry import find_system
+from labrys.control.systems.user_code import own_file
+from labrys.control.systems.user_code.run_code import trusting
 
 SYSTEM = """
 from pathlib import Path

@@ -10,15 +10,15 @@ from tests.whole_runs import eventually
 
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.op import NEMESIS, Op, OpType
-from labrys.control.interruption import Interruption
-from labrys.control.report._status import status_of
-from labrys.control.run._lifecycle import progress as writer
-from labrys.control.run.inspect_runs import show_run
+from labrys.control.base.interruption import Interruption
+from labrys.control.cli.stored_runs.inspect_runs import show_run
+from labrys.control.report.terminal.status import status_of
 from labrys.control.run.lifecycle import run_test
+from labrys.control.run.steps import progress as writer
 from labrys.control.spec.spec import resolve
-from labrys.control.store._files.progress import PROGRESS, Tally
-from labrys.control.store._files.resources import RESOURCES, Usage
-from labrys.control.store._files.samples import append_sample
+from labrys.control.store.files.progress import PROGRESS, Tally
+from labrys.control.store.files.resources import RESOURCES, Usage
+from labrys.control.store.files.samples import append_sample
 from labrys.control.viewer.app import make_app
 
 S = 10**9

@@ -3,9 +3,9 @@
 import pytest
 
 from labrys.checkers.history import FINAL
-from labrys.control.interruption import Interruption
-from labrys.control.run._lifecycle.stop import Reason, Stop
+from labrys.control.base.interruption import Interruption
 from labrys.control.run.lifecycle import run_test
+from labrys.control.run.steps.stop import Reason, Stop
 from labrys.control.spec.spec import resolve
 
 TEST = {"env": "sim", "nodes": 3, "faults": [], "time_limit": 1, "rate": 100, "seed": 3}

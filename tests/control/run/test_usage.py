@@ -12,8 +12,8 @@ from tests.whole_runs import eventually
 from labrys.checkers.fault import FaultStage
 from labrys.control.environments import process
 from labrys.control.nemesis.ledger import Ledger
-from labrys.control.run._diagnostics import resource_watch, usage
-from labrys.control.store._files.resources import read_usage
+from labrys.control.run.diagnostics import resource_watch, usage
+from labrys.control.store.files.resources import read_usage
 
 pytestmark = pytest.mark.integration
 

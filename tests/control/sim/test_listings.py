@@ -4,7 +4,7 @@ import os
 import random
 import time
 
-from labrys.control.sim.kernel._programs.listings import Listings
+from labrys.control.sim.kernel.programs.listings import Listings
 
 
 def test_no_change_is_missed_however_soon_it_follows_a_listing(tmp_path):

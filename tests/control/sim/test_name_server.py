@@ -3,7 +3,7 @@
 
 import pytest
 
-from labrys.control.sim._containers.name_server import answer
+from labrys.control.sim.containers.name_server import answer
 
 HEAD = bytes.fromhex("1234 0100 0001 0000 0000 0000")
 DB = b"\2Db\0"

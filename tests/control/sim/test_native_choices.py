@@ -8,16 +8,16 @@ from tests.any_size import facts_of
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.verdict import CheckResult, Verdict
-from labrys.control.doctor import machine
+from labrys.control.cli.doctor import machine
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.hunt.swarm import vary
-from labrys.control.judging._rules.simulation import add_notes, excuse_unknown_calls
+from labrys.control.judging.rules.simulation import add_notes, excuse_unknown_calls
 from labrys.control.run.versions import changes
-from labrys.control.sim._native import requirements
-from labrys.control.sim._native.guest import schedule_of
-from labrys.control.spec._scenario.timing import is_under_load
+from labrys.control.sim.native import requirements
+from labrys.control.sim.native.guest import schedule_of
+from labrys.control.spec.scenario.timing import is_under_load
 from labrys.control.spec.spec import Spec, rerun_command, resolve, to_yaml
-from labrys.control.store._files.digests import DIGESTS, Life, Mark, first_difference, read_digests
+from labrys.control.store.files.digests import DIGESTS, Life, Mark, first_difference, read_digests
 from labrys.control.systems import example
 from labrys.control.systems.registry import SYSTEMS, find_system
 

@@ -3,9 +3,9 @@
 import sys
 
 import pytest
-from tests.control.sim.own.simulated_program import PROGRAM, SimulatedProgram
+from tests.control.sim.programs.simulated_program import PROGRAM, SimulatedProgram
 
-from labrys.control.sim._native.process import NativeProcess
+from labrys.control.sim.native.process import NativeProcess
 
 pytestmark = pytest.mark.integration(needs="native")
 

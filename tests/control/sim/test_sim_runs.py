@@ -25,7 +25,7 @@ SEEDS = range(1, 1 + int(os.environ.get("LABRYS_SIM_SEEDS", "8")))
 _MANY = """\
 import sys
 from pathlib import Path
-from labrys.control.interruption import Interruption
+from labrys.control.base.interruption import Interruption
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
 kinds = sys.argv[1].split(",")

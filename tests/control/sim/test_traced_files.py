@@ -4,7 +4,7 @@ import os
 import time
 from types import SimpleNamespace
 
-from labrys.control.sim.kernel._programs.traced_files import TracedFiles
+from labrys.control.sim.kernel.programs.traced_files import TracedFiles
 
 
 def test_changes_are_noted_and_an_unchanged_folder_is_not_read_again(tmp_path, monkeypatch):

@@ -6,9 +6,9 @@ from typing import Any
 import pytest
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.interruption import Interruption
+from labrys.control.base.interruption import Interruption
+from labrys.control.experiments.replay.replay import as_recorded
 from labrys.control.run.lifecycle import Outcome, run_test
-from labrys.control.run.replay import as_recorded
 from labrys.control.spec.spec import resolve
 from labrys.control.store.plans import faults_in
 

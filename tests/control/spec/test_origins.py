@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from labrys.control.commands.cli import main
+from labrys.control.cli.main import main
 
 FILES = pytest.mark.parametrize("words", [("test", "spec.yaml"), ("test",), ("hunt", "spec.yaml")])
 

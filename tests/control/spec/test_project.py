@@ -7,11 +7,11 @@ import yaml
 from tests.control.suite.suite_files import read
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.commands.cli import main
-from labrys.control.commands.test import with_project_defaults
+from labrys.control.cli.main import main
+from labrys.control.cli.test import with_project_defaults
 from labrys.control.errors import UsageError
+from labrys.control.experiments.shrinking.test_file import in_yaml
 from labrys.control.hunt.trial import Trial
-from labrys.control.shrinking._test_file import in_yaml
 from labrys.control.spec.spec import Spec, read_spec, rerun_command, resolve, to_yaml
 from labrys.control.testing.marked import Wishes, cluster_spec, run_marked
 

@@ -8,11 +8,11 @@ from typing import Any
 import msgspec
 import pytest
 
-from labrys.control.commands.spec_options import spec_fields
-from labrys.control.commands.test import test as command_of_test
+from labrys.control.cli.spec_options import spec_fields
+from labrys.control.cli.test import test as command_of_test
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.fault_plan import PlannedFault
 from labrys.control.nemesis.nemesis import ALL
+from labrys.control.nemesis.timing.fault_plan import PlannedFault
 from labrys.control.spec.faults_notation import parse_faults_notation
 from labrys.control.spec.spec import Spec, read_spec, rerun_command, resolve, stream, to_yaml
 from labrys.control.store.plans import read_operations

@@ -9,8 +9,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.fault_plan import PlannedFault
 from labrys.control.nemesis.nemesis import parse_faults
+from labrys.control.nemesis.timing.fault_plan import PlannedFault
 from labrys.control.spec.spec import read_spec, resolve
 from labrys.control.spec.yaml_file import YamlFile, load_yaml
 from labrys.workloads.registry import WORKLOADS

@@ -9,8 +9,8 @@ from labrys.checkers.catalogue import checker_for
 from labrys.checkers.checker import Evidence
 from labrys.checkers.formats.read import read_any, with_line
 from labrys.checkers.history import History, HistoryError
+from labrys.checkers.logs.checker import LogPatterns
 from labrys.checkers.op import Op, OpType
-from labrys.checkers.run.logs import LogPatterns
 from labrys.checkers.verdict import CheckResult, Finding, Verdict, vacuous
 from labrys.control.report.data.cause import cause
 from labrys.control.store.results import Results

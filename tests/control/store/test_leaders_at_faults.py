@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 import pytest
 
 from labrys.checkers.fault import FaultEvent, FaultStage
-from labrys.control.store._leaders import leaders_at_faults, raftkv_roles
+from labrys.control.store.leaders import leaders_at_faults, raftkv_roles
 
 ROLES = {
     "n1": {1: "leader term=1", 6: "follower term=2"},

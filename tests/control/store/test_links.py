@@ -9,13 +9,13 @@ import pytest
 from click.testing import CliRunner
 
 from labrys.checkers.fault import FaultStage
-from labrys.control.commands.cli import cli
+from labrys.control.cli.main import cli
 from labrys.control.environments.docker import engine
 from labrys.control.errors import UsageError
-from labrys.control.heal import docker
-from labrys.control.heal.command import close_ledgers
 from labrys.control.nemesis.ledger import Ledger, in_force, read_ledger
 from labrys.control.report.page import write_report
+from labrys.control.run.heal import docker
+from labrys.control.run.heal.command import close_ledgers
 from labrys.control.store.dead_runs import credentials_kept
 from labrys.control.store.run_directory import RunDirectory
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from labrys.control.store import log_lines
+from labrys.control.store.files import log_lines
 
 
 @pytest.mark.parametrize("step", [1, 3, 1000])

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from tests.control.report.report_runs import MS
 
 from labrys.checkers.fault import FaultEvent, FaultStage
-from labrys.control.store.log_times import NEAR_NS, Bend, bends, straightened
+from labrys.control.store.files.log_times import NEAR_NS, Bend, bends, straightened
 
 
 def clock_fault(id_: int, plan: dict[str, Any], start: int, end: int) -> list[FaultEvent]:

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from labrys.control.store._files import long_logs
+from labrys.control.store.files import long_logs
 from labrys.control.store.run_directory import RunDirectory
 
 

@@ -13,16 +13,16 @@ import yaml
 from click.testing import CliRunner
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.commands.cli import cli
+from labrys.control.cli.main import cli
 from labrys.control.errors import UsageError
-from labrys.control.heal.docker import Healed
+from labrys.control.experiments.replay.replay import recorded_for
 from labrys.control.judging import judge
-from labrys.control.run.replay import recorded_for
-from labrys.control.spec._project.stand_in import with_stand_in
+from labrys.control.run.heal.docker import Healed
+from labrys.control.spec.project.stand_in import with_stand_in
 from labrys.control.spec.spec import read_spec, resolve
 from labrys.control.store.plans import read_operations, read_plan
 from labrys.control.store.run_directory import RunDirectory, create_run
-from labrys.control.systems import own_file
+from labrys.control.systems.user_code import own_file
 
 SYSTEM = """
 import sys
@@ -47,7 +47,7 @@ class Db(ProcessSystem):
 CHECKER = """
     @classmethod
     def checkers(cls):
-        from labrys.checkers.run.logs import LogPatterns
+        from labrys.checkers.logs.checker import LogPatterns
 
         return (LogPatterns(["on fire"]),)
 """

@@ -4,7 +4,7 @@ from collections import deque
 from collections.abc import Sequence
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.run.attempt import Ended
+from labrys.control.experiments.attempt import Ended
 from labrys.control.spec.spec import Spec
 from labrys.control.suite.night import Case, Night, Policy
 from labrys.control.suite.plan import Run

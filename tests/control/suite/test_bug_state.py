@@ -9,11 +9,11 @@ from tests.control.suite.suite_summaries import result, summary
 from tests.control.suite.test_suite_bugs import LOST, invalid, night
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.spec._project.git import call
-from labrys.control.suite._bugs import absent_bugs_of, bugs_of
-from labrys.control.suite._hunting import last_failures
-from labrys.control.suite._known import known_bug_notes
+from labrys.control.spec.project.git import call
+from labrys.control.suite.bugs import absent_bugs_of, bugs_of
 from labrys.control.suite.changes import with_changes
+from labrys.control.suite.hunting import last_failures
+from labrys.control.suite.known import known_bug_notes
 from labrys.control.suite.markdown import markdown
 from labrys.control.suite.writing import write_summary
 

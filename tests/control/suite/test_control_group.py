@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.commands.cli import main
-from labrys.control.run.attempt import Ended
+from labrys.control.cli.main import main
+from labrys.control.experiments.attempt import Ended
 from labrys.control.spec.spec import Spec, resolve
 from labrys.control.suite.control_group import conclusion, luck, with_changes
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from labrys.control.commands.cli import main
+from labrys.control.cli.main import main
 from labrys.control.errors import UsageError
 from labrys.control.spec.spec import Spec
 from labrys.control.suite.every_workload import specs_of_all, trial_of_all, trial_of_any

@@ -17,8 +17,8 @@ from tests.control.suite.junit_schema import SCHEMA
 from tests.control.suite.suite_command import LABRYS, SHORT, WRONG, Suite
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.commands.cli import main
-from labrys.control.run.attempt import Ended, Forked
+from labrys.control.cli.main import main
+from labrys.control.experiments.attempt import Ended, Forked
 from labrys.control.spec.spec import Spec
 
 ENDLESS = "{name: endless, time_limit: 100000}"

@@ -9,16 +9,16 @@ import pytest
 from tests.control.suite.suite_summaries import result, summary
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.interruption import Interruption
-from labrys.control.run.attempt import Ended
-from labrys.control.suite._bugs import bugs_of
-from labrys.control.suite._gitlab import tell_gitlab
-from labrys.control.suite._stories import _Answer, shrinker, with_stories
+from labrys.control.base.interruption import Interruption
+from labrys.control.experiments.attempt import Ended
 from labrys.control.suite.annotations import annotations
+from labrys.control.suite.bugs import bugs_of
 from labrys.control.suite.changes import with_changes
+from labrys.control.suite.gitlab import tell_gitlab
 from labrys.control.suite.index_page import index_page
 from labrys.control.suite.markdown import markdown
 from labrys.control.suite.record import _causes_of
+from labrys.control.suite.stories import _Answer, shrinker, with_stories
 from labrys.control.suite.summary import Result, Summary, grid
 from labrys.control.suite.writing import write_summary
 

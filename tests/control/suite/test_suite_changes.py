@@ -5,9 +5,9 @@ from pathlib import Path
 from tests.control.suite.suite_summaries import result, summary
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.suite._trends.nights import Past
 from labrys.control.suite.changes import changes, with_changes
 from labrys.control.suite.markdown import markdown
+from labrys.control.suite.trends.nights import Past
 from labrys.control.suite.writing import write_summary
 
 VALID, INVALID = Verdict.VALID, Verdict.INVALID

@@ -11,7 +11,7 @@ from tests.control.suite.suite_command import Suite
 from tests.control.suite.suite_summaries import result, summary
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.commands.cli import main
+from labrys.control.cli.main import main
 from labrys.control.suite.summary import Result, Skipped
 from labrys.control.suite.writing import write_summary
 

@@ -11,10 +11,10 @@ from tests.control.suite.suite_command import SHORT, Suite
 from tests.control.suite.suite_summaries import summary
 from tests.control.suite.test_suite_bugs import STALE, invalid
 
-from labrys.control.interruption import Interruption
-from labrys.control.judging._failures.causes import stored_causes
-from labrys.control.suite import _stories
-from labrys.control.suite._bugs import bugs_of
+from labrys.control.base.interruption import Interruption
+from labrys.control.judging.failures.causes import stored_causes
+from labrys.control.suite import stories
+from labrys.control.suite.bugs import bugs_of
 from labrys.control.suite.flags import Flags
 from labrys.control.suite.running import suite_and_print
 
@@ -29,7 +29,7 @@ def test_bugs_that_share_a_run_get_their_own_reports(tmp_path):
     stored = stored_causes(tmp_path / "run")  # The project has accepted the other failures.
     causes = {name: stored[name] for name in ("transactions:G1b", "transactions:G2-item")}
     made = summary(*(invalid(name, path="run", causes={name: causes[name]}) for name in causes))
-    bugs = bugs_of(_stories.with_bug_reports(made, tmp_path, pytest.fail))
+    bugs = bugs_of(stories.with_bug_reports(made, tmp_path, pytest.fail))
     assert len({bug.bug_report for bug in bugs}) == len(bugs) > 1
     for bug in bugs:
         actual = (tmp_path / bug.bug_report).read_text().partition("## Actual result")[2]
@@ -44,15 +44,15 @@ def test_a_vague_second_failure_of_the_same_check_gets_its_own_report(tmp_path):
     file.write_text(json.dumps(results))
     name = "linearizable:no-order"  # The project has accepted the lost write.
     made = summary(invalid("a", path="run", causes={name: stored_causes(tmp_path / "run")[name]}))
-    (bug,) = bugs_of(_stories.with_bug_reports(made, tmp_path, pytest.fail))
+    (bug,) = bugs_of(stories.with_bug_reports(made, tmp_path, pytest.fail))
     actual = (tmp_path / bug.bug_report).read_text().partition("## Actual result")[2]
     assert "fits the other key" in actual.partition("## Evidence")[0]
 
 
 def test_an_error_in_the_search_for_a_cause_is_only_a_remark(tmp_path, monkeypatch):
-    monkeypatch.setattr(_stories, "prove_cause", lambda *_, **__: 1 / 0)
+    monkeypatch.setattr(stories, "prove_cause", lambda *_, **__: 1 / 0)
     made = summary(invalid("a", STALE))
-    examined = _stories.with_causes(made, tmp_path, Interruption(), math.inf, print)
+    examined = stories.with_causes(made, tmp_path, Interruption(), math.inf, print)
     assert examined.exit_code == made.exit_code == 1
     assert "ZeroDivisionError" in examined.runs[0].remarks[0]
 
@@ -61,11 +61,11 @@ def test_an_error_in_the_search_for_a_cause_is_only_a_remark(tmp_path, monkeypat
 def test_the_cause_of_the_shrunk_run_replaces_the_remark_that_there_is_none(
     tmp_path, monkeypatch, cause
 ):
-    monkeypatch.setattr(_stories, "needs_in_words", lambda results, name: cause)
+    monkeypatch.setattr(stories, "needs_in_words", lambda results, name: cause)
     made = summary(invalid("a", STALE))
-    examined = _stories.with_causes(made, tmp_path, Interruption(), 0, print)
-    answer = _stories._Answer(str(MANY_ANOMALIES), [])
-    told = _stories.with_stories(
+    examined = stories.with_causes(made, tmp_path, Interruption(), 0, print)
+    answer = stories._Answer(str(MANY_ANOMALIES), [])
+    told = stories.with_stories(
         examined, tmp_path, lambda *_: answer, time.monotonic() + 600, print
     )
     assert len(told.runs[0].remarks) == (0 if cause else 1)
@@ -76,13 +76,13 @@ def test_the_cause_of_the_shrunk_run_replaces_the_remark_that_there_is_none(
 def test_causes_are_sought_after_the_results_are_written_and_within_the_time(
     tmp_path, monkeypatch, capsys, shrink_s
 ):
-    suite, prove_cause, were_finished = Suite(tmp_path, LOSES_WRITES), _stories.prove_cause, []
+    suite, prove_cause, were_finished = Suite(tmp_path, LOSES_WRITES), stories.prove_cause, []
 
     def watched(*args, **keywords):
         were_finished.append(suite.summary()["finished"])
         return prove_cause(*args, **keywords)
 
-    monkeypatch.setattr(_stories, "prove_cause", watched)
+    monkeypatch.setattr(stories, "prove_cause", watched)
     flags = Flags(shrink_s=shrink_s)
     assert suite_and_print(suite.file, suite.runs_dir, flags, environ={}, as_json=False) == 1
     assert were_finished == [True]

@@ -10,12 +10,12 @@ from tests.control.suite.suite_summaries import result, summary
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import MAIN, Operation
 from labrys.checkers.op import OpType
-from labrys.checkers.run._facts.calm import FaultPeriods
+from labrys.checkers.run.facts.calm import FaultPeriods
 from labrys.control.judging.judge import checkers_of
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.store._figures import figures_of
+from labrys.control.store.figures import figures_of
 from labrys.control.store.run_directory import RunDirectory
-from labrys.control.suite._trends.limits import LIMITS
+from labrys.control.suite.trends.limits import LIMITS
 
 pytestmark = pytest.mark.integration
 

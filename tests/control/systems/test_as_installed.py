@@ -9,9 +9,9 @@ import pytest
 from tests.control.nemesis.nemesis_fakes import FakeEnvironment
 
 from labrys.control.errors import MachineError
-from labrys.control.systems.as_installed import AsInstalled
 from labrys.control.systems.builtin.patroni import Patroni
 from labrys.control.systems.builtin.rabbitmq import RabbitMq
+from labrys.control.systems.install.as_installed import AsInstalled
 
 
 @pytest.mark.integration(needs="netns")

@@ -12,8 +12,8 @@ import pytest
 from tests import needs
 from tests.whole_runs import WholeRun, labrys
 
-from labrys.control.commands.new import write
-from labrys.control.hunt._workers.rehearsal import rehearse
+from labrys.control.cli.new.command import write
+from labrys.control.hunt.dask.rehearsal import rehearse
 from labrys.control.spec.spec import resolve
 
 pytestmark = pytest.mark.integration

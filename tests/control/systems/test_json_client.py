@@ -7,8 +7,8 @@ from contextlib import closing, nullcontext, suppress
 
 import pytest
 
-from labrys.control.systems._clients.operation import operation
-from labrys.control.systems.json_client import JsonClient
+from labrys.control.systems.clients.json_client import JsonClient
+from labrys.control.systems.clients.operation import operation
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"

@@ -7,9 +7,9 @@ import pytest
 from labrys.control.errors import UsageError
 from labrys.control.hunt.swarm import vary
 from labrys.control.nemesis.nemesis import build_packages, possible
-from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import resolve
-from labrys.control.systems._hosting.system import host_of
+from labrys.control.systems.hosting.system import host_of
 from labrys.control.systems.registry import find_system
 
 API, WORKER = "api = Role(command=['api'], port=80)", "worker = Role(command=['work'])"

@@ -1,6 +1,6 @@
 """What the clients that go to the leader have in common."""
 
-from labrys.control.systems.leading import LeaderClient
+from labrys.control.systems.clients.leading import LeaderClient
 
 PLACES = [("127.0.0.1", port) for port in (1, 2, 3)]
 

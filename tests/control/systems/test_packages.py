@@ -16,9 +16,9 @@ from tests.control.systems.programs import program
 
 from labrys.control.environments.base import Output
 from labrys.control.errors import MachineError
-from labrys.control.systems import packages
 from labrys.control.systems.builtin.mongodb import MongoDb
 from labrys.control.systems.builtin.redis import Redis
+from labrys.control.systems.install import packages
 
 pytestmark = pytest.mark.integration
 

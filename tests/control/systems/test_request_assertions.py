@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from labrys.control.systems._clients.raised import failed_request
-from labrys.control.systems._clients.request_assertions import RequestFailure
+from labrys.control.systems.clients.raised import failed_request
+from labrys.control.systems.clients.request_assertions import RequestFailure
 
 UNAVAILABLE, BROKEN = RequestFailure.UNAVAILABLE, RequestFailure.BROKEN
 SOURCE = """\

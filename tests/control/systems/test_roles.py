@@ -13,22 +13,22 @@ from tests.control.nemesis.nemesis_fakes import FakeEnvironment
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import History
+from labrys.checkers.logs.marks import STARTED, End
 from labrys.checkers.op import Op, OpType
-from labrys.checkers.run._logs.marks import STARTED, End
 from labrys.checkers.verdict import Verdict
-from labrys.control.environments.docker import compose
+from labrys.control.environments.docker.containers import compose
 from labrys.control.environments.process import State
 from labrys.control.errors import ClusterError, UsageError
+from labrys.control.experiments.shrinking import smaller
 from labrys.control.hunt.swarm import vary
 from labrys.control.judging.judge import _called_for
 from labrys.control.nemesis.nemesis import build_packages
 from labrys.control.nemesis.network.net import Net
-from labrys.control.run._deployment.patience import Patience
-from labrys.control.run._deployment.recovery import Recovery
-from labrys.control.run._deployment.supervision import Supervision
-from labrys.control.shrinking import smaller
-from labrys.control.spec._scenario.roles import parse_roles
-from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.run.deployment.supervision import Supervision
+from labrys.control.run.final.patience import Patience
+from labrys.control.run.final.recovery import Recovery
+from labrys.control.spec.scenario.roles import parse_roles
+from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import fetch_for, read_spec, rerun_command, resolve, to_yaml
 from labrys.control.systems.builtin.redis import Redis
 from labrys.control.systems.registry import find_system

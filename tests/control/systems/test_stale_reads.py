@@ -6,7 +6,7 @@ import pytest
 from tests.whole_runs import labrys
 
 from labrys import cluster
-from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import resolve
 from labrys.control.suite.every_workload import specs_of_all
 

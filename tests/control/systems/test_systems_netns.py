@@ -8,7 +8,7 @@ from tests.control.suite.suite_files import ROOT
 from tests.control.systems.needs import needs_package_of
 from tests.whole_runs import LIGHT, WholeRun, find_flaw, labrys
 
-from labrys.control.commands.new import write
+from labrys.control.cli.new.command import write
 
 pytestmark = [
     pytest.mark.integration(needs="netns"),

@@ -15,7 +15,7 @@ import pytest
 from labrys.control.systems.builtin import dqlite_wire, mongodb_wire
 from labrys.control.systems.builtin.nats_client import NatsClient
 from labrys.control.systems.builtin.redis_wire import Resp
-from labrys.control.systems.wire import Wire
+from labrys.control.systems.clients.wire import Wire
 from labrys.workloads.client import IndefiniteError, UnavailableError
 
 LONG_S = 60.0

@@ -8,7 +8,7 @@ import pytest
 from tests.control.judging.flags import reading
 
 import labrys
-from labrys.control.judging.check import check_paths
+from labrys.control.judging.offline.check import check_paths
 from labrys.control.systems.builtin.raftkv import RaftKv
 from labrys.control.testing.cluster import Cluster
 

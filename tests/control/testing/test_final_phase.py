@@ -8,7 +8,7 @@ from tests import needs
 from tests.control.judging.flags import reading
 
 import labrys
-from labrys.control.judging.check import check_paths
+from labrys.control.judging.offline.check import check_paths
 from labrys.control.run import lifecycle
 
 pytestmark = pytest.mark.integration

@@ -3,8 +3,8 @@
 import pytest
 
 from labrys.checkers.op import Op, OpType
-from labrys.control.environments.docker.user_cluster import ContainersEnvironment
-from labrys.control.interruption import Interruption
+from labrys.control.base.interruption import Interruption
+from labrys.control.environments.docker.containers.user_cluster import ContainersEnvironment
 from labrys.control.run.lifecycle import _Run
 from labrys.control.spec.spec import resolve
 from labrys.control.store.run_directory import create_run

@@ -16,10 +16,10 @@ import pytest
 from tests.control.judging.flags import reading
 from tests.whole_runs import eventually
 
-from labrys.control.judging.check import check_paths
-from labrys.control.report.text import run_page
+from labrys.control.judging.offline.check import check_paths
+from labrys.control.report.terminal.text import run_page
 from labrys.control.run import lifecycle
-from labrys.control.run._lifecycle.main_phase import MainPhase
+from labrys.control.run.steps.main_phase import MainPhase
 from labrys.control.sim.raftkv import stage
 from labrys.control.store.run_directory import all_runs, find_run
 from labrys.control.testing import marked

@@ -28,7 +28,7 @@ from tests.control.viewer.viewer_runs import (
     edit,
 )
 
-from labrys.checkers.formats._packed import OPENING, block_of
+from labrys.checkers.formats.packed import OPENING, block_of
 from labrys.control.viewer import app as viewer
 from labrys.control.viewer.app import make_app
 from labrys.control.viewer.command import is_loopback

@@ -11,10 +11,10 @@ from tests.workloads.promises import examples
 from tests.workloads.promises.examples import CARDS, JOBS, PRODUCTS, Card, Cards
 from tests.workloads.promises.in_memory import TIMEOUT, Refused, Run, check, history_of
 
-from labrys.checkers._promises.results import as_json
 from labrys.checkers.checker import Evidence, Limits, run_checker
 from labrys.checkers.history import History
 from labrys.checkers.op import OpType
+from labrys.checkers.promises.results import as_json
 from labrys.checkers.verdict import Verdict
 from labrys.system import ANY, Workload, choose, containing, operation, query, unique
 

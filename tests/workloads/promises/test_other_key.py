@@ -3,7 +3,7 @@
 import pytest
 from tests.workloads.promises.in_memory import Run
 
-from labrys.checkers._promises.promise import PromiseError
+from labrys.checkers.promises.promise import PromiseError
 from labrys.system import Workload, creates, invariant, operation, other_key, query, result_of
 from labrys.workloads.generator.operation_plan import operations_of
 

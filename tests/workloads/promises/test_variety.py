@@ -10,10 +10,10 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 from tests.workloads.promises.in_memory import Run
 
-from labrys.checkers._promises.promise import PromiseError
+from labrys.checkers.promises.promise import PromiseError
 from labrys.system import DefiniteError, OpType, Workload, creates, invariant, operation
-from labrys.workloads._promises.early_values import EarlyValues
 from labrys.workloads.generator.context import context
+from labrys.workloads.promises.early_values import EarlyValues
 
 
 class Boxes:
@@ -120,7 +120,7 @@ def test_examples_depend_on_no_other_module_and_leave_no_file(tmp_path):
     (tmp_path / "constants.py").write_text("WORDS = ['magic', 'spell'], [1234567, 7654321]")
     code = (
         "from hypothesis import strategies as st\n"
-        "from labrys.workloads._promises.examples import Examples\n"
+        "from labrys.workloads.promises.examples import Examples\n"
         "print(ascii(Examples('x', st.lists(st.integers() | st.text()), bool).batch(3)))"
     )
     printed = [

@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
-from labrys.control.environments.docker import compose
-from labrys.control.environments.docker._containers.project import one_each
-from labrys.control.environments.docker.compose import labelled
+from labrys.control.environments.docker.containers import compose
+from labrys.control.environments.docker.containers.compose import labelled
+from labrys.control.environments.docker.containers.project import one_each
 
 MODEL: dict[str, Any] = {
     "name": "shop",

@@ -4,12 +4,12 @@ import io
 
 import pytest
 
-from labrys.checkers.run._logs.marks import STARTED, End
-from labrys.control.environments.docker._containers import jobs
-from labrys.control.environments.docker._containers.lives import Lives
-from labrys.control.environments.docker._containers.output import MarkedLog
-from labrys.control.environments.docker._containers.signals import signal_number
-from labrys.control.environments.docker.discovery import SERVICE
+from labrys.checkers.logs.marks import STARTED, End
+from labrys.control.environments.docker.containers import jobs
+from labrys.control.environments.docker.containers.discovery import SERVICE
+from labrys.control.environments.docker.containers.lives import Lives
+from labrys.control.environments.docker.containers.output import MarkedLog
+from labrys.control.environments.docker.containers.signals import signal_number
 from labrys.control.errors import ClusterError
 
 

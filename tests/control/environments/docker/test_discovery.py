@@ -8,7 +8,7 @@ import docker
 import pytest
 from docker.models.containers import Container
 
-from labrys.control.environments.docker.discovery import SERVICE, Cluster, _owners, find
+from labrys.control.environments.docker.containers.discovery import SERVICE, Cluster, _owners, find
 from labrys.control.errors import UsageError
 
 

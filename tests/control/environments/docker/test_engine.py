@@ -15,12 +15,12 @@ from docker.context import config
 from docker.errors import APIError, NotFound
 
 from labrys.control.environments import ownership
-from labrys.control.environments.docker import _engines, engine
+from labrys.control.environments.docker import engine, engines
 from labrys.control.environments.docker import environment as docker
 from labrys.control.environments.docker import node_image as image
 from labrys.control.environments.shell import Shell
 from labrys.control.errors import ClusterError, MachineError
-from labrys.control.heal.docker import Healed, _Leftover, heal
+from labrys.control.run.heal.docker import Healed, _Leftover, heal
 
 
 class TestOwner:
@@ -141,7 +141,7 @@ def test_an_engine_serves_only_if_its_containers_can_be_reached(
             done.append("closed")
 
     monkeypatch.setattr(engine, "connect", Engine)
-    monkeypatch.setattr(_engines, "info", lambda: {"KernelVersion": os.uname().release})
+    monkeypatch.setattr(engines, "info", lambda: {"KernelVersion": os.uname().release})
     monkeypatch.setattr(docker, "_SUBNETS", (network,))
     reason = docker.probe()
     assert (reason is None) is is_here

@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from labrys.control.environments.docker._containers.isolation import Original, isolated
-from labrys.control.environments.docker._containers.project import one_each
-from labrys.control.environments.docker.compose import labelled
+from labrys.control.environments.docker.containers.compose import labelled
+from labrys.control.environments.docker.containers.isolation import Original, isolated
+from labrys.control.environments.docker.containers.project import one_each
 from labrys.control.errors import UsageError
 
 FOLDER = Path("/shop")

@@ -6,9 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from labrys.control.environments.docker._containers.networks import assert_subnets_free, readdress
-from labrys.control.environments.docker._containers.project import on_free_ports, one_each
-from labrys.control.environments.docker.compose import labelled
+from labrys.control.environments.docker.containers.compose import labelled
+from labrys.control.environments.docker.containers.networks import assert_subnets_free, readdress
+from labrys.control.environments.docker.containers.project import on_free_ports, one_each
 from labrys.control.errors import UsageError
 
 

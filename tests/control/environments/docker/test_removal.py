@@ -11,7 +11,7 @@ from labrys.control.environments import ownership
 from labrys.control.environments.docker import engine, node_image
 from labrys.control.environments.docker.environment import DockerEnvironment
 from labrys.control.errors import MachineError
-from labrys.control.heal.docker import heal
+from labrys.control.run.heal.docker import heal
 
 DEAD_RUN = {engine.LABEL: "1", engine.RUN: "gone", ownership.OWNER: "garbage"}
 

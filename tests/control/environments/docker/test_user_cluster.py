@@ -10,9 +10,12 @@ import pytest
 from labrys.checkers.op import Op, OpType
 from labrys.control.clients.guarded import GuardedClient
 from labrys.control.environments.base import Output, rule_addresses
-from labrys.control.environments.docker.container import Program
-from labrys.control.environments.docker.discovery import Cluster
-from labrys.control.environments.docker.user_cluster import ContainersEnvironment, moved_rules
+from labrys.control.environments.docker.containers.container import Program
+from labrys.control.environments.docker.containers.discovery import Cluster
+from labrys.control.environments.docker.containers.user_cluster import (
+    ContainersEnvironment,
+    moved_rules,
+)
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.control.systems.registry import SYSTEMS
 from labrys.workloads.client import UnavailableError

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 SCENARIO = """
-from labrys.control.nemesis.clocks.clock import Clock, ClockOptions
+from labrys.control.nemesis.faults.clock import Clock, ClockOptions
 from labrys.control.nemesis.package import Planned
 
 def clock():

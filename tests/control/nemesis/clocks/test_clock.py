@@ -13,17 +13,17 @@ from tests.control.environments.inside import run_inside
 from tests.control.nemesis.clocks.scenario import SCENARIO, assert_bites_and_heals
 from tests.control.nemesis.nemesis_fakes import FIVE, FakeEnvironment, FakeSystem
 
-from labrys.control.doctor import machine as doctor
+from labrys.control.cli.doctor import machine as doctor
 from labrys.control.environments import registry as environments
 from labrys.control.environments.base import Output
 from labrys.control.errors import InternalError, MachineError, UsageError
 from labrys.control.nemesis import shim
 from labrys.control.nemesis.clocks import clock_page
-from labrys.control.nemesis.clocks.clock import Clock, ClockOptions, Mode, WhichClock, took_effect
+from labrys.control.nemesis.faults.clock import Clock, ClockOptions, Mode, WhichClock, took_effect
 from labrys.control.nemesis.ledger import Ledger
 from labrys.control.nemesis.nemesis import Nemesis, assert_possible, parse_faults
 from labrys.control.nemesis.package import FaultPackage
-from labrys.control.sim._native import requirements
+from labrys.control.sim.native import requirements
 from labrys.control.spec.spec import stream
 
 

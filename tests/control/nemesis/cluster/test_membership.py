@@ -9,7 +9,7 @@ from tests.control.nemesis.nemesis_fakes import FIVE, FakeEnvironment, FakeSyste
 
 from labrys.control.environments.process import State
 from labrys.control.errors import ClusterError, UsageError
-from labrys.control.nemesis.cluster.membership import MODES, TARGETS, Membership, MembershipOptions
+from labrys.control.nemesis.faults.membership import MODES, TARGETS, Membership, MembershipOptions
 from labrys.control.nemesis.nemesis import parse_faults
 from labrys.control.nemesis.package import Planned
 

@@ -62,7 +62,7 @@ def test_targets_change_one_by_one_and_return() -> None:
 
 
 def test_upgrade_ends_at_the_first_node_that_does_not_serve(monkeypatch: Any) -> None:
-    monkeypatch.setattr("labrys.control.nemesis.cluster.upgrade.HEALTHY_TIMEOUT_S", 0.0)
+    monkeypatch.setattr("labrys.control.nemesis.faults.upgrade.HEALTHY_TIMEOUT_S", 0.0)
     system = Versioned()
     package = upgrade(system, to=["9"], targets=["all"])
     outcome = package.apply(package.settle(package.plan(0, "seed")))

@@ -10,7 +10,7 @@ CODE = f"""
 sys.path.insert(0, {str(Path(__file__).parents[4])!r})
 import json, threading
 from labrys.control.nemesis.aimed import AimedOptions
-from labrys.control.nemesis.network.answers import Answers
+from labrys.control.nemesis.faults.answers import Answers
 from labrys.control.nemesis.package import Planned
 from tests.control.nemesis.probes import Sleepers, within
 

@@ -13,7 +13,7 @@ import pathlib, tempfile
 from tests.control.nemesis.network.net_contract import *
 from tests.whole_runs import eventually
 from labrys.control.nemesis.ledger import Ledger
-from labrys.control.nemesis.network._gates import Gates
+from labrys.control.nemesis.network.gates import Gates
 
 env = environment(3)
 env.provision()

@@ -12,12 +12,12 @@ from tests.control.nemesis.nemesis_fakes import FIVE, FakeEnvironment, FakeSyste
 from labrys.control.environments.process import State
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.aimed import AimedFault
-from labrys.control.nemesis.cluster.leadership import Leadership
+from labrys.control.nemesis.faults.bandwidth import Bandwidth, BandwidthOptions
+from labrys.control.nemesis.faults.delay import Delay, DelayOptions
+from labrys.control.nemesis.faults.flap import Flap, FlapOptions
+from labrys.control.nemesis.faults.leadership import Leadership
+from labrys.control.nemesis.faults.loss import Loss, LossOptions
 from labrys.control.nemesis.nemesis import parse_faults
-from labrys.control.nemesis.network.bandwidth import Bandwidth, BandwidthOptions
-from labrys.control.nemesis.network.delay import Delay, DelayOptions
-from labrys.control.nemesis.network.flap import Flap, FlapOptions
-from labrys.control.nemesis.network.loss import Loss, LossOptions
 from labrys.control.nemesis.package import Options, Planned
 
 
@@ -104,12 +104,12 @@ _PRELUDE = f"""
 sys.path.insert(0, {str(Path(__file__).parents[4])!r})
 import json, threading
 from labrys.control.environments import process
-from labrys.control.nemesis.network.bandwidth import Bandwidth, BandwidthOptions
-from labrys.control.nemesis.network.delay import Delay, DelayOptions
-from labrys.control.nemesis.network.flap import Flap, FlapOptions
-from labrys.control.nemesis.network.loss import Loss, LossOptions
+from labrys.control.nemesis.faults.bandwidth import Bandwidth, BandwidthOptions
+from labrys.control.nemesis.faults.delay import Delay, DelayOptions
+from labrys.control.nemesis.faults.flap import Flap, FlapOptions
+from labrys.control.nemesis.faults.loss import Loss, LossOptions
 from labrys.control.nemesis.package import Planned
-from labrys.control.nemesis.network.partition import Partition, PartitionOptions
+from labrys.control.nemesis.faults.partition import Partition, PartitionOptions
 from labrys.control.environments.process import State
 from tests.control.nemesis.probes import Sleepers, within
 
@@ -349,7 +349,7 @@ say(json.dumps([came, others, undone.observed["n1"]["from"]["n2"] == 1000 - came
     ) -> None:
         code = """
 from labrys.control.nemesis.aimed import AimedOptions
-from labrys.control.nemesis.network.reset import Reset
+from labrys.control.nemesis.faults.reset import Reset
 
 servers = {node: within(node, lambda: socket.create_server((env.address(node), 9002)))
            for node in env.nodes}

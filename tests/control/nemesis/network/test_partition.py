@@ -11,9 +11,9 @@ from labrys.checkers.history import History
 from labrys.checkers.run.exercise import Exercise
 from labrys.control.environments.base import Output
 from labrys.control.errors import ClusterError, MachineError, UsageError
+from labrys.control.nemesis.faults.partition import GROUPS, SHAPES, Partition, PartitionOptions
 from labrys.control.nemesis.nemesis import build_packages
 from labrys.control.nemesis.network import grudge as grudges
-from labrys.control.nemesis.network.partition import GROUPS, SHAPES, Partition, PartitionOptions
 from labrys.control.nemesis.package import Planned
 from labrys.control.spec.spec import read_spec
 

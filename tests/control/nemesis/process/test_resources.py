@@ -22,7 +22,13 @@ from labrys.control.environments import netns
 from labrys.control.environments.freeze_gate import Gate
 from labrys.control.environments.process import State
 from labrys.control.errors import ClusterError, MachineError, UsageError
+from labrys.control.experiments import single as command
+from labrys.control.experiments.single import without_impossible
 from labrys.control.nemesis.aimed import AimedOptions
+from labrys.control.nemesis.faults.freeze import Freeze
+from labrys.control.nemesis.faults.oom import Oom, OomOptions
+from labrys.control.nemesis.faults.restart_storm import RestartStorm, StormOptions
+from labrys.control.nemesis.faults.slow_cpu import SlowCpu, SlowCpuOptions
 from labrys.control.nemesis.ledger import Ledger, read_ledger
 from labrys.control.nemesis.nemesis import (
     ALL,
@@ -33,13 +39,7 @@ from labrys.control.nemesis.nemesis import (
     parse_faults,
 )
 from labrys.control.nemesis.package import Planned
-from labrys.control.nemesis.process.freeze import Freeze
-from labrys.control.nemesis.process.oom import Oom, OomOptions
-from labrys.control.nemesis.process.slow_cpu import SlowCpu, SlowCpuOptions
-from labrys.control.nemesis.process.storm import RestartStorm, StormOptions
-from labrys.control.nemesis.schedule import Rounds, Timetable, schedule_of
-from labrys.control.run import command
-from labrys.control.run.command import without_impossible
+from labrys.control.nemesis.timing.schedule import Rounds, Timetable, schedule_of
 from labrys.control.spec.spec import resolve
 
 
@@ -191,7 +191,7 @@ def test_all_faults_are_those_that_can_be_had_and_the_others_are_told(
     # As on WSL 2, whose kernel cannot abort connections.
     tried = dict.fromkeys(PACKAGES) | {"reset": "n1: cannot abort connections"}
     monkeypatch.setattr(command, "_tried", lambda name, hosts: tried)
-    monkeypatch.setattr("labrys.control.disks.layer.obstacle", lambda _: None)  # /dev/fuse
+    monkeypatch.setattr("labrys.control.nemesis.disks.layer.obstacle", lambda _: None)  # /dev/fuse
     said: list[str] = []
     spec = resolve({"faults": ["all"], "env": "netns", "seed": 1})
     kinds = without_impossible(spec, said.append).fault_kinds
@@ -311,11 +311,11 @@ import subprocess
 from labrys.control.environments import process
 from labrys.control.errors import ClusterError
 from labrys.control.nemesis.aimed import AimedOptions
-from labrys.control.nemesis.process.freeze import Freeze
+from labrys.control.nemesis.faults.freeze import Freeze
 from labrys.control.nemesis.package import Planned
-from labrys.control.nemesis.process.pause import Pause
-from labrys.control.nemesis.process.slow_cpu import SlowCpu, SlowCpuOptions
-from labrys.control.nemesis.process.storm import RestartStorm, StormOptions
+from labrys.control.nemesis.faults.pause import Pause
+from labrys.control.nemesis.faults.slow_cpu import SlowCpu, SlowCpuOptions
+from labrys.control.nemesis.faults.restart_storm import RestartStorm, StormOptions
 from labrys.control.environments.process import State
 from tests.control.nemesis.probes import Sleepers, until_deadline
 

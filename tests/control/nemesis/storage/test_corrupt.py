@@ -11,9 +11,9 @@ from tests.control.run.loopback import LoopbackEnvironment
 from labrys.control.environments.base import Output
 from labrys.control.environments.process import State
 from labrys.control.errors import ClusterError, UsageError
+from labrys.control.nemesis.faults.corrupt import Corrupt
 from labrys.control.nemesis.nemesis import parse_faults
 from labrys.control.nemesis.package import Planned
-from labrys.control.nemesis.storage.corrupt import Corrupt
 from labrys.control.nemesis.storage.corrupt_plan import DAMAGES, CorruptOptions
 from labrys.control.systems.base import DataFiles
 

@@ -16,9 +16,9 @@ import json
 import requests
 from labrys.control.environments.base import Output
 from labrys.control.errors import ClusterError
-from labrys.control.nemesis.storage.corrupt import Corrupt
+from labrys.control.nemesis.faults.corrupt import Corrupt
 from labrys.control.nemesis.storage.corrupt_plan import CorruptOptions
-from labrys.control.nemesis.cluster.membership import Membership, MembershipOptions
+from labrys.control.nemesis.faults.membership import Membership, MembershipOptions
 from labrys.control.systems.builtin.raftkv import RaftKv
 
 env = environment(3)

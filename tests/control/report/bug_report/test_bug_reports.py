@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 from tests.whole_runs import labrys
 
-from labrys.control.commands.cli import main
-from labrys.control.report._bug_report import write_bug_report
+from labrys.control.cli.main import main
+from labrys.control.report.bug_report import write_bug_report
 
 STORED = Path(__file__).parents[3] / "released/stored"
 INVALID = [

@@ -9,23 +9,23 @@ import pytest
 from msgspec.structs import replace
 from tests.whole_runs import labrys
 
-from labrys.checkers._support.fault_effects import EFFECTS
 from labrys.checkers.fault import FaultEvent, FaultStage
+from labrys.checkers.support.fault_effects import EFFECTS
 from labrys.checkers.verdict import Finding
-from labrys.control._transcript.probes import needed_for_set_up
-from labrys.control._transcript.traffic import Exchange
+from labrys.control.base.transcript.probes import needed_for_set_up
+from labrys.control.base.transcript.traffic import Exchange
 from labrys.control.environments.scripts import search_path
-from labrys.control.report._bug_report.case import Case, case_of
-from labrys.control.report._bug_report.document import bug_report, report_of
-from labrys.control.report._bug_report.fault_commands import fault_commands
-from labrys.control.report._bug_report.machines import Containers, Namespaces
-from labrys.control.report._bug_report.messages import announced_versions
-from labrys.control.report._bug_report.roles import leader_changes
-from labrys.control.report._bug_report.selection import Fault
-from labrys.control.report._bug_report.shell import Shell
-from labrys.control.report._bug_report.steps import Steps
-from labrys.control.store._files.roles import RoleChange, append_roles
-from labrys.control.store._files.transcript import Transcript
+from labrys.control.report.bug_report.case import Case, case_of
+from labrys.control.report.bug_report.document import bug_report, report_of
+from labrys.control.report.bug_report.fault_commands import fault_commands
+from labrys.control.report.bug_report.machines import Containers, Namespaces
+from labrys.control.report.bug_report.messages import announced_versions
+from labrys.control.report.bug_report.roles import leader_changes
+from labrys.control.report.bug_report.selection import Fault
+from labrys.control.report.bug_report.shell import Shell
+from labrys.control.report.bug_report.steps import Steps
+from labrys.control.store.files.roles import RoleChange, append_roles
+from labrys.control.store.files.transcript import Transcript
 from labrys.control.store.run_files import RunFiles, read_run
 
 S = 10**9

@@ -14,17 +14,17 @@ import pytest
 
 from labrys.checkers.history import Operation
 from labrys.checkers.op import Op, OpType
-from labrys.control._own_errors.origin import is_raised_by_mistake
-from labrys.control._secrets import masking
-from labrys.control._secrets.requests import Secrets
-from labrys.control._transcript.socket_tap import tapped
-from labrys.control._transcript.traffic import MESSAGE_BYTES_MAX, Exchange, Traffic
-from labrys.control.report._bug_report.attribution import by_operation
-from labrys.control.report._bug_report.messages import request_of
-from labrys.control.report._bug_report.shell import Shell
-from labrys.control.run._diagnostics.transcriber import Transcriber
+from labrys.control.base.own_errors.origin import is_raised_by_mistake
+from labrys.control.base.secrets import masking
+from labrys.control.base.secrets.requests import Secrets
+from labrys.control.base.transcript.socket_tap import tapped
+from labrys.control.base.transcript.traffic import MESSAGE_BYTES_MAX, Exchange, Traffic
+from labrys.control.report.bug_report.attribution import by_operation
+from labrys.control.report.bug_report.messages import request_of
+from labrys.control.report.bug_report.shell import Shell
+from labrys.control.run.diagnostics.transcriber import Transcriber
 from labrys.control.spec.spec import Spec
-from labrys.control.store._files.transcript import Node
+from labrys.control.store.files.transcript import Node
 
 HOST = "10.0.0.1"
 SHELL_TEXT = '\'; touch a; "$(touch b)" `touch c` \\n %s !! é'

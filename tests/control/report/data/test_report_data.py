@@ -10,7 +10,7 @@ import pytest
 from tests.control.report.report_runs import MS, make_run, simulate
 
 from labrys.checkers.fault import FaultEvent, FaultStage
-from labrys.checkers.live import long_history
+from labrys.checkers.long import long_history
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.report import schema

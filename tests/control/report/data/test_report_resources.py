@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 from tests.control.report.report_runs import make_run
 
-from labrys.control.report.data._growth import growth_notes
-from labrys.control.report.data._resources import resources
-from labrys.control.report.text import run_page
-from labrys.control.store._files.resources import RESOURCES, Usage, peak_memory, read_usage
-from labrys.control.store._files.samples import append_sample
+from labrys.control.report.data.growth import growth_notes
+from labrys.control.report.data.resources import resources
+from labrys.control.report.terminal.text import run_page
+from labrys.control.store.files.resources import RESOURCES, Usage, peak_memory, read_usage
+from labrys.control.store.files.samples import append_sample
 
 STORED = Path(__file__).parents[3] / "released/samples/resources-1.jsonl"
 LEAKS = {

@@ -8,8 +8,8 @@ from tests.control.report import anomaly_runs
 from tests.control.report.anomaly_runs import Recorder, write_run
 
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
-from labrys.control.report._wording.failed_set_up import leaving_error_to_verdict, worth_showing
 from labrys.control.report.data.build import report_data
+from labrys.control.report.terminal.failed_set_up import leaving_error_to_verdict, worth_showing
 from labrys.control.store.results import Results
 from labrys.control.store.run_files import RunFiles, read_run
 

@@ -7,10 +7,9 @@ from tests.any_size import as_long
 from tests.checkers.played_run import Played
 
 from labrys.checkers.history import History
-from labrys.checkers.live import long_history
-from labrys.checkers.live._large import events
-from labrys.checkers.run.logs import LogPatterns
-from labrys.control.run._deployment.early_crashes import EarlyCrashes
+from labrys.checkers.logs.checker import LogPatterns
+from labrys.checkers.long import events, long_history
+from labrys.control.run.deployment.early_crashes import EarlyCrashes
 from labrys.control.store.run_directory import RunDirectory
 
 

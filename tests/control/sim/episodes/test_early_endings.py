@@ -5,10 +5,10 @@ from pathlib import Path
 import pytest
 
 from labrys.checkers.fault import FaultStage
-from labrys.control.interruption import Interruption
-from labrys.control.judging._failures.names import sentences_of
+from labrys.control.base.interruption import Interruption
+from labrys.control.judging.failures.names import sentences_of
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.run._deployment import early_crashes
+from labrys.control.run.deployment import early_crashes
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
 

@@ -9,12 +9,12 @@ from tests.control.nemesis.test_application import played
 from tests.whole_runs import labrys
 
 from labrys.control.errors import UsageError
-from labrys.control.hunt._search.covered import Covered
-from labrys.control.judging._failures.names import sentences_of
+from labrys.control.experiments.causes.needed_faults import prove_cause
+from labrys.control.experiments.listed import with_listed_steps
+from labrys.control.experiments.regression.variations import variations_of
+from labrys.control.hunt.search.covered import Covered
+from labrys.control.judging.failures.names import sentences_of
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.run._experiments.listed import with_listed_steps
-from labrys.control.run._experiments.needed_faults import prove_cause
-from labrys.control.run._experiments.variations import variations_of
 from labrys.control.spec.spec import resolve
 
 TEST = {

@@ -6,10 +6,10 @@ import msgspec
 import pytest
 from tests.control.nemesis.test_application import played
 
-from labrys.control.hunt._search.covered import Covered
+from labrys.control.experiments.listed import with_listed_steps
+from labrys.control.hunt.search.covered import Covered
 from labrys.control.hunt.swarm import vary
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.run._experiments.listed import with_listed_steps
 from labrys.control.spec.spec import resolve
 
 pytestmark = pytest.mark.integration(needs="native")

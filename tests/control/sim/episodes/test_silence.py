@@ -17,7 +17,7 @@ RELAY |= {"rate": 10, "concurrency": 2, "fault_rounds": 2}
 ON_REAL_NODES = f"""
 sys.path.insert(0, {str(Path(__file__).parents[4])!r})
 import json, threading
-from labrys.control.nemesis._connections.silence import Silence, SilenceOptions
+from labrys.control.nemesis.faults.silence import Silence, SilenceOptions
 from labrys.control.nemesis.package import Planned
 from tests.control.nemesis.probes import Sleepers, within
 

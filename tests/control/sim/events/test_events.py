@@ -8,12 +8,12 @@ import pytest
 from tests import needs
 from tests.whole_runs import WholeRun
 
-from labrys.control.interruption import Interruption
-from labrys.control.nemesis.fault_plan import _at_their_places
+from labrys.control.base.interruption import Interruption
+from labrys.control.experiments.shrinking.smaller import explicit, with_faults
 from labrys.control.nemesis.ledger import read_ledger
+from labrys.control.nemesis.timing.fault_plan import _at_their_places
 from labrys.control.report.data.faults import fault_lives
 from labrys.control.run.lifecycle import Outcome, run_test
-from labrys.control.shrinking.smaller import explicit, with_faults
 from labrys.control.spec.spec import Spec, resolve
 from labrys.control.systems import example
 

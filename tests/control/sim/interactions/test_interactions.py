@@ -9,13 +9,13 @@ import pytest
 from tests.control.sim.events.test_events import events_of, played
 
 from labrys.checkers.fault import FaultStage
+from labrys.control.base.node_names import role_of
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.fault_plan import _at_their_places
+from labrys.control.experiments.shrinking.smaller import explicit, with_faults
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.node_names import role_of
-from labrys.control.shrinking.smaller import explicit, with_faults
-from labrys.control.sim.kernel._programs.exchanges import Exchange
-from labrys.control.spec._scenario.scenario import Scenario
+from labrys.control.nemesis.timing.fault_plan import _at_their_places
+from labrys.control.sim.kernel.programs.exchanges import Exchange
+from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import resolve
 
 MAIL = str(Path(__file__).with_name("mail.py"))

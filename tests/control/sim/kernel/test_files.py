@@ -5,7 +5,7 @@ import random
 
 import pytest
 
-from labrys.control.disks import volume
+from labrys.control.nemesis.disks import volume
 from labrys.control.sim.kernel.files import Files
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from labrys.control.sim.kernel._programs.unflushed import Unflushed
+from labrys.control.sim.kernel.programs.unflushed import Unflushed
 
 
 @pytest.mark.parametrize("shared", ["raft.sqlite3-shm", "lock.mdb", "store.mdb-lock"])

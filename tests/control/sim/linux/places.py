@@ -18,11 +18,11 @@ from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
 
-from tests.control.sim.own.simulated_program import SimulatedProgram
+from tests.control.sim.programs.simulated_program import SimulatedProgram
 
 from labrys.control.errors import LabrysError
-from labrys.control.sim._native.process import NativeProcess
-from labrys.control.sim.own.machine import OwnMachine
+from labrys.control.sim.native.process import NativeProcess
+from labrys.control.sim.programs.machine import OwnMachine
 
 PYTHON = Path(__file__).with_name("python")
 _HOST_PATIENCE_S = 30

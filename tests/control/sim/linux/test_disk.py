@@ -7,10 +7,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.control.sim.own.simulated_program import PROGRAM, SimulatedProgram
+from tests.control.sim.programs.simulated_program import PROGRAM, SimulatedProgram
 
-from labrys.control.disks import volume
-from labrys.control.sim._native.process import NativeProcess
+from labrys.control.nemesis.disks import volume
+from labrys.control.sim.native.process import NativeProcess
 
 PAGE = volume.PAGE_BYTES
 _FULL = {"mode": "full", "room_bytes": 0}

@@ -10,7 +10,7 @@ from tests.control.sim.linux import known
 from tests.control.sim.linux.compare import RUNS, C, Comparison, build, cases_of, on_guest, on_linux
 from tests.control.sim.linux.places import Outcome, on_host, outcomes, simulated
 
-from labrys.control.sim import _native
+from labrys.control.sim import native
 
 _WITHOUT_A_DIRECT_CALL = {
     "rt_sigreturn": "each handler ends with it",
@@ -68,7 +68,7 @@ def test_a_guest_shows_what_linux_shows(
 
 
 def test_each_call_that_the_native_kernel_serves_has_a_case() -> None:
-    kernel = Path(_native.__file__).with_name("kernel")
+    kernel = Path(native.__file__).with_name("kernel")
     served = _found(r"\bCALL\((\w+)", kernel)
     assert {"read", "futex", *_WITHOUT_A_DIRECT_CALL} <= served, "the kernel names calls otherwise"
     assert served - _found(r"\b(?:CALL|TRY)\((\w+)", C) == set(_WITHOUT_A_DIRECT_CALL)

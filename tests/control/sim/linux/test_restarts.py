@@ -4,10 +4,10 @@ import sys
 from pathlib import Path
 
 import pytest
-from tests.control.sim.own.simulated_program import PROGRAM, SimulatedProgram
+from tests.control.sim.programs.simulated_program import PROGRAM, SimulatedProgram
 
-from labrys.control.sim._native.process import NativeProcess
-from labrys.control.sim.kernel._programs.pids import first_pid
+from labrys.control.sim.kernel.programs.pids import first_pid
+from labrys.control.sim.native.process import NativeProcess
 
 _WRITES_A_PID_FILE = """
     import _thread, os, time

@@ -4,11 +4,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from tests.control.sim.own.simulated_program import SimulatedProgram
+from tests.control.sim.programs.simulated_program import SimulatedProgram
 
-from labrys.control.disks import volume
 from labrys.control.nemesis import shim
-from labrys.control.sim._native.process import NativeProcess
+from labrys.control.nemesis.disks import volume
+from labrys.control.sim.native.process import NativeProcess
 from labrys.control.sim.simulator import SECOND_NS
 
 

@@ -11,11 +11,11 @@ from tests.control.sim.events.test_events import events_of, played
 from tests.whole_runs import labrys
 
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.fault_plan import _at_their_places
+from labrys.control.experiments.shrinking.smaller import explicit, with_faults
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.nemesis import assert_possible
+from labrys.control.nemesis.timing.fault_plan import _at_their_places
 from labrys.control.report.data.faults import fault_lives
-from labrys.control.shrinking.smaller import explicit, with_faults
 from labrys.control.spec.spec import Spec, resolve
 
 pytestmark = pytest.mark.integration

@@ -12,12 +12,12 @@ from tests.control.sim.moves.test_moves_runs import ALL_FOUR, CUT, RAFT, main_op
 from tests.whole_runs import labrys
 
 from labrys.checkers.fault import FaultStage
-from labrys.control.hunt._search.covered import Covered
-from labrys.control.nemesis._timing.condition_episodes import ConditionEpisodes
-from labrys.control.nemesis._timing.move_dice import Dice
+from labrys.control.experiments.replay.replay import as_recorded
+from labrys.control.experiments.shrinking.leaders import raftkv_roles
+from labrys.control.hunt.search.covered import Covered
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.run.replay import as_recorded
-from labrys.control.shrinking._leaders import raftkv_roles
+from labrys.control.nemesis.timing.moves.condition_episodes import ConditionEpisodes
+from labrys.control.nemesis.timing.moves.move_dice import Dice
 from labrys.control.spec.spec import read_spec, resolve
 from labrys.control.store.plans import moves_in
 

@@ -11,10 +11,10 @@ from tests.control.sim.events.test_events import events_of, played
 from tests.whole_runs import labrys
 
 from labrys.checkers.op import OpType
-from labrys.control._moves.asking import Asking
+from labrys.control.experiments.replay.replay import _difference, as_recorded
+from labrys.control.moves.asking import Asking
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.report.data.faults import fault_lives
-from labrys.control.run.replay import _difference, as_recorded
 from labrys.control.spec.spec import read_spec, resolve
 from labrys.control.store.plans import moves_in
 from labrys.control.systems.registry import find_system, workloads_for

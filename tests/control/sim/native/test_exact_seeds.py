@@ -4,11 +4,11 @@ import sys
 
 import pytest
 from tests.control.sim.native.test_installation import make_venv, run
-from tests.control.sim.own.simulated_program import output_of
+from tests.control.sim.programs.simulated_program import output_of
 from tests.whole_runs import WholeRun
 
-from labrys.control.run.replay import _difference
-from labrys.control.sim._native import links
+from labrys.control.experiments.replay.replay import _difference
+from labrys.control.sim.native import links
 from labrys.control.store.run_directory import RunDirectory, _create_runs_dir
 
 PROGRAM = """

@@ -11,16 +11,16 @@ from pathlib import Path
 from textwrap import dedent
 
 import pytest
-from tests.control.sim.own.simulated_program import PROGRAM, SimulatedProgram
+from tests.control.sim.programs.simulated_program import PROGRAM, SimulatedProgram
 
-from labrys.checkers.run._logs.marks import SHARED_FILE
-from labrys.control.disks import volume
+from labrys.checkers.logs.marks import SHARED_FILE
 from labrys.control.errors import ClusterError
+from labrys.control.nemesis.disks import volume
 from labrys.control.nemesis.storage.damage import damage
-from labrys.control.run._diagnostics.data import _simulated
-from labrys.control.sim._native.launch import start_problem
-from labrys.control.sim._native.process import NativeProcess
-from labrys.control.sim.own import scripts
+from labrys.control.run.diagnostics.data import _simulated
+from labrys.control.sim.native.launch import start_problem
+from labrys.control.sim.native.process import NativeProcess
+from labrys.control.sim.programs import scripts
 
 _ATTEMPTS = """
 import ctypes, errno, json, os, socket, sys

@@ -6,11 +6,11 @@ import sys
 from pathlib import Path
 
 import pytest
-from tests.control.sim.own.simulated_program import SimulatedProgram
+from tests.control.sim.programs.simulated_program import SimulatedProgram
 
-from labrys.control.sim._native import bytecode, links
-from labrys.control.sim._native.process import NativeProcess
-from labrys.control.store._files.digests import Mark
+from labrys.control.sim.native import bytecode, links
+from labrys.control.sim.native.process import NativeProcess
+from labrys.control.store.files.digests import Mark
 
 _PLACES = ("a", "a/much/deeper/folder/whose-name-is-" + "long" * 50)
 _PYTHON = f"python{sys.version_info.major}.{sys.version_info.minor}"

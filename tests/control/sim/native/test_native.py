@@ -13,13 +13,13 @@ from errno import EROFS
 from pathlib import Path
 
 import pytest
-from tests.control.sim.own.simulated_program import SimulatedProgram
+from tests.control.sim.programs.simulated_program import SimulatedProgram
 
-from labrys.control.disks import volume
 from labrys.control.errors import ClusterError
 from labrys.control.nemesis import shim
-from labrys.control.sim._native import build, process
-from labrys.control.systems import packages
+from labrys.control.nemesis.disks import volume
+from labrys.control.sim.native import build, process
+from labrys.control.systems.install import packages
 
 SYS_FCNTL = 72
 SYS_TUXCALL = 184

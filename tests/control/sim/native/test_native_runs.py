@@ -8,15 +8,15 @@ import msgspec
 import pytest
 from tests.control.sim.routine.notes_runs import NOTES
 
+from labrys.control.base.interruption import Interruption
+from labrys.control.experiments.replay.replay import compared, recorded_for
 from labrys.control.hunt.trial import Trial
-from labrys.control.interruption import Interruption
 from labrys.control.nemesis import shim
 from labrys.control.run.lifecycle import run_test
-from labrys.control.run.replay import compared, recorded_for
-from labrys.control.sim._native import bytecode, requirements
-from labrys.control.spec._project.tested import read_tested
+from labrys.control.sim.native import bytecode, requirements
+from labrys.control.spec.project.tested import read_tested
 from labrys.control.spec.spec import fetch_for, resolve
-from labrys.control.store._files.digests import read_digests
+from labrys.control.store.files.digests import read_digests
 from labrys.control.testing.marked import Wishes, make_cluster
 
 HERE = Path(__file__).parent

@@ -7,11 +7,11 @@ from itertools import pairwise
 from pathlib import Path
 
 import pytest
-from tests.control.sim.own.simulated_program import PROGRAM, SimulatedProgram
+from tests.control.sim.programs.simulated_program import PROGRAM, SimulatedProgram
 from tests.promises import test_recipes as recipes
 
 from labrys.control.environments.supervisor import Launch
-from labrys.control.sim._native.guest import NativeGuest, schedule_of
+from labrys.control.sim.native.guest import NativeGuest, schedule_of
 from labrys.control.spec.spec import Spec
 
 SOURCES = Path(__file__).with_name("races")

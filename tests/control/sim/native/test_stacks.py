@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 from tests.control.sim.native.cpython_layout import measure
-from tests.control.sim.own.simulated_program import PROGRAM, SimulatedProgram
+from tests.control.sim.programs.simulated_program import PROGRAM, SimulatedProgram
 
 from labrys.control.environments.supervisor import Launch
-from labrys.control.sim._native.guest import NativeGuest
-from labrys.control.sim._native.stacks import cpython
+from labrys.control.sim.native.guest import NativeGuest
+from labrys.control.sim.native.stacks import cpython
 from labrys.control.spec.spec import Spec
-from labrys.control.systems import packages
+from labrys.control.systems.install import packages
 
 STUCK = """\
     import socket, sys, threading, time

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from labrys.control.interruption import Interruption
+from labrys.control.base.interruption import Interruption
+from labrys.control.experiments.replay.replay import compared
 from labrys.control.run.lifecycle import run_test
-from labrys.control.run.replay import compared
 from labrys.control.spec.spec import resolve
 
 STORES = Path(__file__).with_name("stores")

@@ -4,11 +4,11 @@ import pytest
 from tests.control.sim.routine.notes_runs import invalid, notes_with, run_notes
 from tests.control.sim.sim_rig import running
 
-from labrys.control.environments.docker._containers.lives import Lives
+from labrys.control.environments.docker.containers.lives import Lives
 from labrys.control.environments.process import State
 from labrys.control.errors import UsageError
+from labrys.control.nemesis.faults.own import OwnFault
 from labrys.control.nemesis.nemesis import packages_for, parse_faults, possible
-from labrys.control.nemesis.own import OwnFault
 
 NATIVE = pytest.mark.integration(needs="native")
 ENVS = [

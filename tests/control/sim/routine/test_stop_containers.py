@@ -6,8 +6,8 @@ from secrets import token_hex
 import pytest
 from tests.control.sim.routine.notes_runs import notes_with, run_notes
 
-from labrys.control.environments.docker._supervisor import ContainerSupervisor
-from labrys.control.environments.docker.container import Program, Programs
+from labrys.control.environments.docker.containers.container import Program, Programs
+from labrys.control.environments.docker.containers.supervisor import ContainerSupervisor
 from labrys.control.environments.docker.engine import connect
 from labrys.control.environments.supervisor import Origin
 

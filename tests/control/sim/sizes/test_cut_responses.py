@@ -8,9 +8,9 @@ import pytest
 from tests.whole_runs import WholeRun
 
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.fault_plan import PlannedFault
 from labrys.control.nemesis.nemesis import assert_possible, parse_faults
-from labrys.control.sim.kernel._cut_response import CutResponse
+from labrys.control.nemesis.timing.fault_plan import PlannedFault
+from labrys.control.sim.kernel.cut_response import CutResponse
 from labrys.control.spec.spec import Spec
 
 MIRROR = str(Path(__file__).with_name("mirror.py"))

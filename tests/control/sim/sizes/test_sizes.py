@@ -4,13 +4,13 @@ import json
 from pathlib import Path
 
 import pytest
-from tests.control.sim.own.simulated_program import PROGRAM, SimulatedProgram
+from tests.control.sim.programs.simulated_program import PROGRAM, SimulatedProgram
 from tests.whole_runs import WholeRun
 
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import ALL, assert_possible, possible
 from labrys.control.nemesis.network.net import _Fragment
-from labrys.control.sim._native.guest import NativeGuest
+from labrys.control.sim.native.guest import NativeGuest
 from labrys.control.spec.spec import Spec, resolve
 
 SIMULATED = pytest.mark.integration(needs="simulator")

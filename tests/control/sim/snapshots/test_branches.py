@@ -19,10 +19,10 @@ from tests.control.sim.snapshots.branching import (
 from tests.control.systems.needs import needs_package_of
 from tests.whole_runs import eventually, labrys
 
-from labrys.control.interruption import Interruption
-from labrys.control.run._deployment.branches import Branches
-from labrys.control.run.replay import compared
-from labrys.control.temporary import _COMMAND, _folders
+from labrys.control.base.interruption import Interruption
+from labrys.control.base.temporary import _COMMAND, _folders
+from labrys.control.experiments.replay.replay import compared
+from labrys.control.run.branches.branches import Branches
 
 pytestmark = pytest.mark.integration(needs="native")
 

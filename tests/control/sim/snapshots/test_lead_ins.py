@@ -7,8 +7,8 @@ from msgspec.structs import replace
 from tests.control.sim.snapshots.branching import KEEPER, SHORT, assert_equal_runs
 from tests.control.systems.needs import needs_package_of
 
-from labrys.control.run._deployment.branches import Branches
-from labrys.control.spec._scenario import lead_in
+from labrys.control.run.branches.branches import Branches
+from labrys.control.spec.scenario import lead_in
 from labrys.control.spec.spec import resolve
 
 native = pytest.mark.integration(needs="native")
@@ -20,7 +20,7 @@ WRITES = [
 
 @pytest.fixture(autouse=True)
 def _short_lead_ins_pay(monkeypatch):
-    monkeypatch.setattr("labrys.control.run._deployment.branches._REPEATED_OPERATIONS", 1)
+    monkeypatch.setattr("labrys.control.run.branches.branches._REPEATED_OPERATIONS", 1)
 
 
 def listed(fields, kind, **more):

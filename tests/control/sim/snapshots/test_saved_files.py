@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from labrys.control.sim._snapshots.files import SavedFolder, SavedOverlay, SnapshotError
-from labrys.control.temporary import MEMORY, temporary_folder
+from labrys.control.base.temporary import MEMORY, temporary_folder
+from labrys.control.sim.snapshots.files import SavedFolder, SavedOverlay, SnapshotError
 
 
 @pytest.fixture

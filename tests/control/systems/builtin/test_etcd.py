@@ -16,8 +16,8 @@ from labrys.checkers.history import History
 from labrys.checkers.run.agreement import Agreement
 from labrys.checkers.verdict import Verdict
 from labrys.control.errors import ClusterError, UsageError
-from labrys.control.systems import packages
 from labrys.control.systems.builtin.etcd import Etcd, EtcdClient
+from labrys.control.systems.install import packages
 from labrys.control.systems.process_system import Access
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 from labrys.workloads.store import Consistency

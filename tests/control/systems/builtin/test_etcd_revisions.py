@@ -5,20 +5,20 @@ from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace
-from tests.checkers.test_run_checkers import Recorder
+from tests.checkers.run.test_run_checkers import Recorder
 from tests.control.systems.answering import answering
 
-from labrys.checkers._promises.kept import Promises
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FINAL, MAIN
 from labrys.checkers.op import OpType
+from labrys.checkers.promises.kept import Promises
 from labrys.checkers.run.stats import Stats
 from labrys.control.errors import UsageError
 from labrys.control.spec.spec import resolve
-from labrys.control.systems.builtin._etcd.client import Revisions
-from labrys.control.systems.builtin._etcd.gateway import Known, encoded
-from labrys.control.systems.builtin._etcd.watch import Watch
-from labrys.control.systems.builtin._etcd.workload import WORKLOADS
+from labrys.control.systems.builtin.etcd_revisions.client import Revisions
+from labrys.control.systems.builtin.etcd_revisions.gateway import Known, encoded
+from labrys.control.systems.builtin.etcd_revisions.watch import Watch
+from labrys.control.systems.builtin.etcd_revisions.workload import WORKLOADS
 from labrys.workloads.client import DefiniteError
 
 GONE = {"error": "etcdserver: mvcc: required revision has been compacted"}

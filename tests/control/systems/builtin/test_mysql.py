@@ -9,11 +9,11 @@ from tests.control.nemesis.nemesis_fakes import FakeEnvironment
 from tests.control.systems.builtin.mysql_connection import Connection
 
 from labrys.control.errors import UsageError
-from labrys.control.systems import packages
 from labrys.control.systems.builtin import mysql_membership
 from labrys.control.systems.builtin.mysql import MySql
 from labrys.control.systems.builtin.mysql_client import GroupClient, MySqlClient
 from labrys.control.systems.builtin.mysql_membership import Server, Step, count, next_step
+from labrys.control.systems.install import packages
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 
 OUT = Server("OFFLINE", transactions=7)

@@ -10,10 +10,10 @@ import pytest
 from tests.control.systems.programs import program
 
 from labrys.control.errors import MachineError
-from labrys.control.systems import packages
-from labrys.control.systems.builtin._pinned import DIGESTS
 from labrys.control.systems.builtin.etcd import Etcd
 from labrys.control.systems.builtin.nats import Nats
+from labrys.control.systems.builtin.pinned import DIGESTS
+from labrys.control.systems.install import packages
 
 pytestmark = pytest.mark.integration
 

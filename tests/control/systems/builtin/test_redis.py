@@ -13,11 +13,11 @@ from hypothesis import strategies as st
 from tests.control.run.loopback import LoopbackEnvironment
 
 from labrys.control.errors import UsageError
-from labrys.control.systems import packages
 from labrys.control.systems.builtin import redis
 from labrys.control.systems.builtin.redis import Redis, RedisClient, from_text, to_text
 from labrys.control.systems.builtin.redis_wire import Refusal, Resp, encode
 from labrys.control.systems.builtin.valkey import Valkey
+from labrys.control.systems.install import packages
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 
 

@@ -9,8 +9,8 @@ from tests.control.systems.programs import program
 
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.spec.spec import resolve
-from labrys.control.systems import packages
 from labrys.control.systems.builtin.valkey import Valkey
+from labrys.control.systems.install import packages
 
 
 class Netns(FakeEnvironment):

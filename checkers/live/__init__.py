@@ -1,1 +1,0 @@
-"""Judges histories event by event, without keeping them."""

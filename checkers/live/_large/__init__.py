@@ -1,1 +1,0 @@
-"""Stores and splits histories that do not fit into memory."""

@@ -1,0 +1,1 @@
+"""Judges long or growing histories, without keeping them in memory."""

@@ -1,0 +1,95 @@
+"""Finds the longest time in which clients got nothing done beside a healthy majority.
+
+A stall is a wait of the timeline. It counts for as long as the same majority of nodes was hit by no
+fault: other nodes have every right to stall.
+"""
+
+from collections.abc import Iterator, Sequence
+from typing import Final, NamedTuple
+
+from labrys.checkers.fault import FaultEvent, FaultStage
+from labrys.checkers.history import FOREVER
+from labrys.checkers.run.facts.timeline import Timeline
+from labrys.checkers.run.facts.waits import Wait
+from labrys.checkers.support.fault_effects import without_commands
+
+_OF_ALL_NODES: Final = frozenset({"membership", "upgrade"})
+"""Faults during which no majority can be told from the ledger."""
+_LASTING: Final = frozenset({"corrupt"})
+"""Faults from which a node need not recover."""
+
+
+class Stall(NamedTuple):
+    """A time without progress."""
+
+    start_ns: int
+    length_ns: int
+    """For how long the store was seen not to serve."""
+    suspected_ns: int
+    """For how long it may not have served."""
+    well: tuple[str, ...]
+    """The nodes that no fault touched meanwhile."""
+    calls: tuple[int, int]
+    """The first and the last operation that waited on them, by index."""
+
+
+class _Hit(NamedTuple):
+    start_ns: int
+    end_ns: int
+    nodes: frozenset[str]
+
+
+class Stalls:
+    """The stalls of one run."""
+
+    def __init__(
+        self,
+        timeline: Timeline,
+        nodes: Sequence[str],
+        faults: Sequence[FaultEvent],
+        roles: Sequence[Sequence[str]] = (),
+    ) -> None:
+        self._timeline = timeline
+        self._nodes = nodes
+        self._roles = [{*each} for each in roles or [nodes]]
+        self._hits = list(_hits(nodes, faults))
+
+    def during(self, wait: Wait) -> Iterator[Stall]:
+        """Yield a stall for each majority that was healthy during a part of a wait."""
+        first_ns, last_ns = wait.start_ns, wait.end_ns
+        hits = [hit for hit in self._hits if hit.start_ns <= last_ns and hit.end_ns > first_ns]
+        for start_ns in (first_ns, *(hit.end_ns for hit in hits if hit.end_ns < last_ns)):
+            end_ns, well = self._while_well(hits, start_ns, last_ns)
+            unserved = self._timeline.unserved_by(well, wait)
+            if suspected := unserved.suspected.within((start_ns, end_ns)):
+                seen_ns = unserved.times.within((start_ns, end_ns)).length_ns * unserved.is_outage
+                calls = [n for each in wait.tries.values() if each.node in well for n in each.calls]
+                ends = min(calls), max(calls)
+                yield Stall(suspected.extent[0], seen_ns, suspected.length_ns, well, ends)
+
+    def _while_well(
+        self, hits: Sequence[_Hit], start_ns: int, last_ns: int
+    ) -> tuple[int, tuple[str, ...]]:
+        """Return until when a majority stays untouched from `start_ns` on, and its nodes."""
+        well = tuple(self._nodes)
+        for hit in hits:
+            if hit.end_ns > start_ns:
+                rest = tuple(node for node in well if node not in hit.nodes)
+                if any(2 * len(role & {*rest}) <= len(role) for role in self._roles):
+                    return max(start_ns, hit.start_ns), well
+                well = rest
+        return last_ns, well
+
+
+def _hits(nodes: Sequence[str], faults: Sequence[FaultEvent]) -> Iterator[_Hit]:
+    """Yield which nodes each fault may have touched, and when, in the order of their beginnings."""
+    undone = {event.id: event.time for event in faults if event.stage is FaultStage.UNDONE}
+    for event in without_commands(faults):
+        if event.stage is not FaultStage.PLANNED:
+            continue
+        hit = {*(nodes if event.kind in _OF_ALL_NODES else event.targets or nodes)}
+        for node, unheard in (event.plan.get("grudge") or {}).items():
+            if node not in hit and not hit.issuperset(unheard):
+                hit.add(node)
+        end_ns = FOREVER if event.kind in _LASTING else undone.get(event.id, FOREVER)
+        yield _Hit(event.time, end_ns, frozenset(hit))

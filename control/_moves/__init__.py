@@ -1,1 +1,0 @@
-"""Plays moves on simulated and real nodes; `nemesis._timing.moves` explains the idea."""

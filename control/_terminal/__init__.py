@@ -1,1 +1,0 @@
-"""What a command shows only on a terminal."""

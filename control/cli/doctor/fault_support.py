@@ -1,0 +1,110 @@
+"""`labrys doctor --faults`: tries which faults work in each environment on this machine.
+
+See `labrys.control.run.fault_trial` for how.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+
+import click
+import msgspec
+
+from labrys.control.cli.doctor.machine import asked_for
+from labrys.control.environments import registry as environments
+from labrys.control.environments.backends import LOCAL, backend_of
+from labrys.control.nemesis.disks import layer
+from labrys.control.nemesis.nemesis import _KINDS, PACKAGES
+from labrys.control.nemesis.network.rule_fault import RuleFault
+from labrys.control.nemesis.package import FaultPackage
+from labrys.control.run.fault_trial import NODES, try_faults
+
+__all__ = ["NODES", "Row", "print_table", "table"]
+
+
+class Row(msgspec.Struct, frozen=True):
+    """The facts about one fault."""
+
+    fault: str
+    mechanism: str
+    evidence: str
+    undo: str
+    environments: dict[str, str | None]
+    """By environment: why it does not work there; None: it works."""
+
+
+def table(names: Sequence[str], hosts: Sequence[str] = ()) -> list[Row]:
+    """Try every fault in the environments `names`; takes a second or two for each.
+
+    In ssh on the `hosts`, which are cleaned like those of a test.
+    """
+    only = backend_of(names[0] if len(names) == 1 else None)
+    if not only.has_network:
+        return [*_of_messages()]
+    found = {name: try_faults(name, hosts) for name in names}
+    packages: Mapping[str, type[FaultPackage]] = PACKAGES
+    words = {kind: (package.mechanism, package.cure_word) for kind, package in packages.items()}
+    if only.is_simulated:
+        from labrys.control.sim.faults.wording import mechanism_and_undo
+        from labrys.control.sim.raftkv.stage import SIM_PACKAGES
+
+        packages = {**PACKAGES, **SIM_PACKAGES}
+        words = {kind: mechanism_and_undo(package) for kind, package in packages.items()}
+    return [
+        Row(
+            fault=kind,
+            mechanism=words[kind][0],
+            evidence=package.evidence,
+            undo=words[kind][1],
+            environments={name: found[name][kind] for name in names},
+        )
+        for kind, package in packages.items()
+    ]
+
+
+def _of_messages() -> Iterator[Row]:
+    """Yield the faults that programs written for Maelstrom can have, as real processes."""
+    from labrys.control.systems.builtin.maelstrom import Maelstrom
+
+    for kind, package in _KINDS.items():
+        is_offered = package.is_offered(LOCAL.env) and layer.NEED not in package.needs
+        if not is_offered or package.refusal(Maelstrom, {}) is not None:
+            continue
+        words = package.mechanism, package.evidence, package.cure_word
+        if issubclass(package, RuleFault) and kind in PACKAGES:
+            words = "a rule of the router", "messages affected", "removing the rule"
+        why = environments.obstacle(LOCAL.env) or package.obstacle(LOCAL.env)
+        yield Row(kind, *words, {LOCAL.env: why})
+
+
+def print_table(what: str | None, hosts: Sequence[str] = (), *, as_json: bool) -> int:
+    """Print a line for each fault, and below them why some do not work.
+
+    With `what`, only for that environment. Returns 4 if this machine lacks something; faults that
+    an environment never supports do not count. Raises UsageError for an unknown environment.
+    """
+    names = asked_for(what, hosts)
+    rows = table(names, hosts)
+    if as_json:
+        for row in rows:
+            click.echo(msgspec.json.encode(row))
+    else:
+        cells = [("fault", *names, "mechanism", "observed by", "undone by")]
+        for row in rows:
+            can = ("yes" if row.environments[name] is None else "NO" for name in names)
+            cells.append((row.fault, *can, row.mechanism, row.evidence, row.undo))
+        widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
+        for line in cells:
+            padded = (text.ljust(width) for text, width in zip(line, widths, strict=True))
+            click.echo("  ".join(padded).rstrip())
+        for name in names:
+            for reason in dict.fromkeys(row.environments[name] for row in rows):
+                if reason is not None:
+                    kinds = [row.fault for row in rows if row.environments[name] == reason]
+                    click.echo(f"{name}: {', '.join(kinds)}: {reason}")
+    lacks = any(
+        reason is not None
+        and _KINDS[row.fault].is_offered(name)
+        and row.fault not in backend_of(name).refused_faults
+        for row in rows
+        for name, reason in row.environments.items()
+    )
+    return 4 if lacks else 0

@@ -1,0 +1,1 @@
+"""`labrys new`: the files to start from."""

@@ -1,0 +1,1 @@
+"""Lists, shows and exports stored runs."""

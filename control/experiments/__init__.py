@@ -1,0 +1,1 @@
+"""Runs a test again, to learn something about a failure."""

@@ -1,0 +1,1 @@
+"""The variations of a regression test."""

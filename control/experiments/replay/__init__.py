@@ -1,0 +1,1 @@
+"""Runs a stored run again, in the simulator or on real nodes."""

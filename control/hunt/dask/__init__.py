@@ -1,0 +1,1 @@
+"""Runs seeds on the workers of a Dask cluster."""

@@ -1,0 +1,1 @@
+"""`labrys check`: judges stored runs and history files."""

@@ -1,0 +1,1 @@
+"""Plays moves on simulated and real nodes; `nemesis.timing.moves.moves` explains the idea."""

@@ -1,1 +1,0 @@
-"""Faults that hit a single connection."""

@@ -1,1 +1,0 @@
-"""Damage to the content of files that real and simulated nodes have in common."""

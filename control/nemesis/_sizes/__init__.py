@@ -1,1 +1,0 @@
-"""Faults that vary the sizes of transfers."""

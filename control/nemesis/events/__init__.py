@@ -1,0 +1,1 @@
+"""Lets a fault wait for an event."""

@@ -1,0 +1,1 @@
+"""Short faults, one at a time, for an application."""

@@ -1,1 +1,0 @@
-"""Sentences that the terminal output and the report share."""

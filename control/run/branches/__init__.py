@@ -1,0 +1,1 @@
+"""Continues runs from a snapshot of their set-up."""

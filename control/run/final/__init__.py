@@ -1,0 +1,1 @@
+"""The final phase: recovery, final reads and writes, and deadlocks."""

@@ -1,0 +1,32 @@
+"""Undoes the faults of a user's own that a dead run left on hosts which outlive it."""
+
+from collections.abc import Callable
+
+from labrys.control.environments.base import Environment
+from labrys.control.nemesis.ledger import in_force, read_ledger
+from labrys.control.nemesis.nemesis import _NEWER, PACKAGES
+from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.store.run_directory import RunDirectory
+from labrys.control.systems.registry import faults_in_file_of
+from labrys.control.systems.roles.stack import as_written
+
+
+def undo_own(run: RunDirectory, env: Environment) -> Callable[[str], None]:
+    """Return a function that undoes on a node what the ledger of `run` has in force.
+
+    Only faults in the system's file need that: labrys' own end with the processes and rules that it
+    removes anyway.
+    """
+    kinds = {event.kind for event in in_force(read_ledger(run.ledger))} - (PACKAGES.keys() - _NEWER)
+    if not kinds:
+        return lambda node: None
+    spec = run.spec()
+    system = Scenario.of(spec).system_on(env)
+    own = faults_in_file_of(spec.system)
+    faults = [own[kind](as_written(system)) for kind in sorted(kinds & own.keys())]
+
+    def undo(node: str) -> None:
+        for fault in faults:
+            fault.undo(node)
+
+    return undo

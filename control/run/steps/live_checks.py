@@ -1,0 +1,132 @@
+"""Ends a run at its first violation, and reconciles that with the checks at its end."""
+
+from collections.abc import Callable, Mapping
+
+from labrys.checkers.logs.checker import LogPatterns
+from labrys.checkers.long.long_history import LongHistory
+from labrys.checkers.op import NEMESIS, Op
+from labrys.checkers.verdict import CheckResult, Verdict
+from labrys.control.judging import judge
+from labrys.control.judging.live import Onlooker
+from labrys.control.judging.rules import expiry
+from labrys.control.judging.rules.lifetimes import may_expire, starts_expiry
+from labrys.control.run.deployment.deployment import Deployment
+from labrys.control.run.deployment.early_crashes import EarlyCrashes
+from labrys.control.run.steps.journal import Journal
+from labrys.control.run.steps.stop import Reason, Stop
+from labrys.control.store.run_directory import RunDirectory
+from labrys.workloads.promises.workload import PromiseWorkload
+
+
+class LiveChecks:
+    """The checks that run beside the main phase, unless it is played to the end."""
+
+    def __init__(
+        self,
+        deployment: Deployment,
+        directory: RunDirectory,
+        recorded: Callable[[], LongHistory],
+        journal: Journal,
+        stop: Stop,
+        *,
+        to_the_end: bool,
+    ) -> None:
+        """`recorded` returns the history so far."""
+        self._scenario = scenario = deployment.scenario
+        self._deployment = deployment
+        self._journal = journal
+        self._stop = stop
+        self._crashes = EarlyCrashes(deployment, directory, recorded)
+        self._ends_at_crash = not to_the_end
+        deployment.crashes.on_crash = self._end_at_crash
+        self._onlooker = (
+            None
+            if to_the_end or may_expire(scenario)  # Only the final check knows about expiry.
+            else Onlooker(
+                scenario.workload,
+                scenario.options,
+                directory.path if deployment.stage.is_real and not deployment.gates else None,
+                self._end_at,
+                journal.say,
+            )
+        )
+
+    @property
+    def is_on(self) -> bool:
+        """Whether this run ends at its first violation."""
+        return self._onlooker is not None
+
+    @property
+    def violation(self) -> str | None:
+        """The violation that has ended the run."""
+        return self._stop.detail(Reason.VIOLATION) or self._stop.detail(Reason.CRASH)
+
+    def begin(self) -> None:
+        """Get ready, before the nodes start."""
+        if self._onlooker is not None:
+            self._onlooker.begin()
+
+    def see(self, op: Op) -> None:
+        """Take one more operation of the history."""
+        if (onlooker := self._onlooker) is None:
+            return
+        onlooker.see(op)
+        if op.process == NEMESIS and isinstance(self._scenario.workload, PromiseWorkload):
+            onlooker._look_now()  # Each episode has its own objects, so this costs little.
+        has_restarts = self._deployment.supervisor.restarts
+        if has_restarts and onlooker._is_open and op.is_client and (crash := self._crashes.look()):
+            onlooker._convict_crash(crash)
+        if starts_expiry(self._scenario, op):
+            onlooker.close()
+
+    def look_now(self) -> None:
+        """Judge the new operations, instead of waiting until there are enough of them."""
+        if self._onlooker is not None:
+            self._onlooker._look_now()
+
+    def close(self) -> None:
+        """Stop checking."""
+        self._ends_at_crash = False
+        if self._onlooker is not None:
+            self._onlooker.close()
+
+    def allow_final_reads(self) -> None:
+        """Stop checking, and let the run go on if reads can tell a loss from a stale read."""
+        self.close()
+        if self._onlooker is not None and self._onlooker._calls_for_reads:
+            self._stop.withdraw(Reason.VIOLATION)
+
+    def excuse(self, checkers: Mapping[str, CheckResult]) -> str | None:
+        """If the run was stopped at a violation, return what that has turned out to be instead."""
+        if self.violation is not None and expiry.NAME in checkers:
+            return "a possible expiry"
+        logs = checkers.get(LogPatterns.name)
+        is_excused = self._has_seen_crash and logs and logs.verdict is not Verdict.INVALID
+        return "a harmless exit" if is_excused else None
+
+    def with_early_end(
+        self, checkers: dict[str, CheckResult], *, was_read: bool
+    ) -> dict[str, CheckResult]:
+        """Say of checks that saw too little that the run ended at its first violation."""
+        if self.violation is None:
+            return checkers
+        main = next(iter(checkers.values()))
+        if main.verdict is Verdict.VALID and not (expiry.NAME in checkers or self._has_seen_crash):
+            self._journal.failures.append(
+                "the live check found a violation that the final check did not; this is a bug in "
+                f"labrys: {self.violation}"
+            )
+        return judge.ended_early(checkers, judge.main_checker(self._scenario), was_read=was_read)
+
+    @property
+    def _has_seen_crash(self) -> bool:
+        return self._crashes.has_found or self._stop.detail(Reason.CRASH) is not None
+
+    def _end_at_crash(self, crash: str) -> None:
+        if self._ends_at_crash:
+            self._journal.log_step("stopping the run at this crash")
+            self._stop.request(Reason.CRASH, crash)
+
+    def _end_at(self, violation: str) -> None:
+        self._journal.log_step(f"first violation: {violation}; stopping the run")
+        self._stop.request(Reason.VIOLATION, violation)

@@ -1,4 +1,0 @@
-"""Simulated containers: nodes on the native kernel whose root is an image.
-
-`labrys.control._compose` says what to run. This package does what Docker and compose would do.
-"""

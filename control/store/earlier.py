@@ -1,0 +1,93 @@
+"""Gives results of earlier releases the fields that these had only in words.
+
+The words here are those that were released: they do not follow the messages of today.
+"""
+
+from typing import Any, Final
+
+import msgspec
+
+from labrys.checkers import kinds
+from labrys.checkers.run.facts.evidence_cause import evidence_cause
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
+
+_KINDS: Final = {
+    "Lost": kinds.LOST,
+    "Stale read": kinds.STALE,
+    "Read too early": kinds.TOO_EARLY,
+    "Value that was never": kinds.UNWRITTEN,
+    "No valid order": kinds.NO_ORDER,
+    "Crash": kinds.CRASH,
+    "Failed assertion": kinds.ASSERTION,
+}
+"""By how a message began."""
+_VAGUE: Final = ("", "unexpected")
+"""Anomalies of which only the message told more."""
+_LIMIT_FLAGS: Final = ("--check-timeout", "--check-memory", "--moves")
+_NOTHING_TO_COMPARE: Final = ("one node alone", "no log mentions a term")
+_FLOOD_HINT: Final = "look for a loop that keeps writing output"
+_BLAMES_CLIENT: Final = ("the client raised", "the answers have a wrong form")
+_DAMAGED: Final = "files were damaged"
+
+
+def migrated(result: CheckResult, checker: str = "") -> CheckResult:
+    """Return what a checker concluded, as today's would store it.
+
+    This also applies to a user's checker that was written for an earlier release.
+    """
+    was_vacuous = result.verdict is Verdict.UNKNOWN and result.summary.startswith("vacuous")
+    result = msgspec.structs.replace(
+        result,
+        saw_too_little=result.saw_too_little or was_vacuous,
+        findings=tuple(map(_with_kind, result.findings)),
+    )
+    if result.verdict is Verdict.UNKNOWN and result.cause is None:
+        return msgspec.structs.replace(result, cause=_cause(result, checker))
+    return result
+
+
+def migrated_outage(stuck: dict[str, Any], liveness: CheckResult | None) -> dict[str, Any]:
+    """Return the record of a cluster that did not recover, as today's release would store it."""
+    if "lost" in stuck:
+        return stuck
+    doubts = [*stuck.get("doubts", ())]
+    # Such a run did not record which damaged nodes were down, so any may have been the cause.
+    if liveness is not None and _DAMAGED in liveness.data.get("doubts", ()):
+        doubts.append(_DAMAGED)
+    has_client_failed = any(doubt.startswith(_BLAMES_CLIENT) for doubt in doubts)
+    return stuck | {"doubts": doubts, "lost": [], "has_client_failed": has_client_failed}
+
+
+def _cause(result: CheckResult, checker: str) -> Cause:
+    hint, data = result.hint or "", result.data
+    if any(flag in hint for flag in _LIMIT_FLAGS):
+        return Cause.LIMIT
+    if hint.startswith(_FLOOD_HINT):
+        return Cause.FLOOD
+    if result.summary.endswith(_NOTHING_TO_COMPARE):
+        return Cause.NOTHING_TO_COMPARE
+    if result.findings and all(one.kind in ("undecided", "unproven") for one in result.findings):
+        return Cause.AMBIGUOUS
+    match checker:
+        case "coverage":
+            return Cause.FAULT_WITHOUT_EFFECT
+        case "errors":
+            return Cause.UNCHECKED_RESPONSES
+        case "logs":
+            return Cause.UNSUPPORTED
+        case "stats":
+            return Cause.NOT_SERVING if "never_works" in data else Cause.TOO_LITTLE
+        case "evidence":
+            return evidence_cause(data)
+        case "liveness":
+            blames = any(doubt.startswith(_BLAMES_CLIENT) for doubt in data.get("doubts", ()))
+            return Cause.UNCHECKED_RESPONSES if blames else Cause.EXCUSED
+    return Cause.TOO_LITTLE if result.saw_too_little else Cause.OTHER
+
+
+def _with_kind(finding: Finding) -> Finding:
+    if finding.kind in _VAGUE:
+        for words, kind in _KINDS.items():
+            if finding.message.startswith(words):
+                return msgspec.structs.replace(finding, kind=kind)
+    return finding

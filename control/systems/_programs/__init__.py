@@ -1,1 +1,0 @@
-"""Inspects and announces the programs and files that a system runs."""

@@ -1,9 +1,0 @@
-"""The workloads that only etcd has."""
-
-from typing import Final
-
-from labrys.control.systems.builtin._etcd.client import NAME, Revisions
-from labrys.control.systems.builtin._etcd.model import Folder
-from labrys.workloads.workload import Workload
-
-WORKLOADS: Final = (Workload.of(Revisions, model=Folder, name=NAME),)

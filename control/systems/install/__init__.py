@@ -1,0 +1,1 @@
+"""Gets the programs of a system onto its nodes."""

@@ -1,0 +1,1 @@
+"""Loads and inspects a user's system file."""

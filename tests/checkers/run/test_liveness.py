@@ -1,0 +1,232 @@
+"""Stalls and clusters that do not recover: each conviction beside a twin that passes."""
+
+import random
+from itertools import combinations
+
+import pytest
+from tests.checkers.played_run import NODES, SECOND, Played, is_read
+
+from labrys.checkers.checker import Evidence
+from labrys.checkers.history import History
+from labrys.checkers.logs.marks import STARTED
+from labrys.checkers.run.facts.timeline import Traffic
+from labrys.checkers.run.liveness import Liveness, NotRecovered
+from labrys.checkers.verdict import Cause, Verdict
+
+
+def judged(run, **more):
+    return run.judged(Liveness(NODES, Traffic(is_read), **more))
+
+
+def stalled(seconds=12, *, reads_work=False):
+    """n1 fails from 1 s on."""
+    run = Played()
+    for _ in range(10):
+        run.op("write")
+    for _ in range(seconds * 5):
+        run.op("write", error="no-peer").op("read", error=None if reads_work else "no-peer")
+    return run.op("write")
+
+
+def test_a_stall_beside_a_healthy_majority_is_named_and_breaks_a_promise():
+    run = stalled().fault("kill", ["n3"], 1, 13)
+    says = "nothing succeeded for 11.8 s starting at 1.0 s, while no fault affected n1, n2"
+    assert (judged(run).verdict, judged(run).summary) == (Verdict.VALID, says)
+    assert judged(run, progress_within_s=15).verdict is Verdict.VALID
+    (finding,) = judged(run, progress_within_s=10).findings
+    assert finding.kind == "stall"
+
+
+def test_reads_that_work_hide_no_stall_of_the_writes():
+    result = judged(stalled(reads_work=True), progress_within_s=10)
+    assert result.verdict is Verdict.INVALID
+    assert result.summary.startswith("no write succeeded")
+
+
+@pytest.mark.parametrize(
+    "faults",
+    [
+        [("kill", ["n2", "n3"], 1, 13)],
+        [("kill", ["n2"], 1, 13), ("pause", ["n3"], 1, 13)],
+        [("kill", ["n2"], 1, 7), ("kill", ["n3"], 7, 13)],
+        [("kill", ["n1"], 1, 13)],  # only the clients of the dead node tried
+        [("membership", ["n3"], 1, 13)],
+        [("corrupt", ["n2"], 0, 0.5), ("kill", ["n3"], 1, 13)],
+    ],
+)
+def test_a_stall_without_a_healthy_majority_breaks_no_promise(faults):
+    run = stalled()
+    for fault in faults:
+        run.fault(*fault)
+    assert judged(run, progress_within_s=10).verdict is Verdict.VALID
+
+
+def test_progress_is_promised_only_beside_a_majority_of_every_role():
+    run = stalled().fault("kill", ["n3"], 1, 13)
+    assert judged(run, progress_within_s=10, _roles=[NODES]).verdict is Verdict.INVALID
+    assert judged(run, progress_within_s=10, _roles=[NODES[:2], ["n3"]]).verdict is Verdict.VALID
+
+
+def test_nodes_that_do_not_hear_each_other_are_no_healthy_majority():
+    grudge = {"n1": ["n2"], "n3": ["n2"]}
+    run = stalled().fault("partition", ["n3"], 1, 13, plan={"grudge": grudge})
+    assert judged(run, progress_within_s=10).verdict is Verdict.VALID
+
+
+def test_clients_that_hardly_asked_show_neither_a_stall_nor_progress():
+    run = Played()
+    for _ in range(4):
+        run.op("write", error="timeout").op("write", error="timeout").now += 20 * SECOND
+    assert judged(run, progress_within_s=10).verdict is Verdict.UNKNOWN
+    assert judged(run).verdict is Verdict.VALID
+
+
+@pytest.mark.parametrize("seed", range(40))
+def test_the_longest_stall_is_that_of_a_search_through_all_stretches(seed):
+    rng, run, hits = random.Random(seed), Played(), [(0, 1, ["n3"])]
+    run.fault("kill", ["n3"], 0, 0.1)  # Without any fault, the last request's wait would count too.
+    for _ in range(rng.randrange(5)):
+        start = rng.randrange(60)
+        hits.append((start, start + rng.randint(1, 20), rng.sample(NODES[1:], rng.randint(1, 2))))
+        run.fault("kill", hits[-1][2], start / 10, hits[-1][1] / 10)
+    works = [rng.random() < 0.04 for _ in range(60)]
+    for is_ok in works:
+        run.op("write", error=None if is_ok else "timeout")
+    lengths = [
+        last - first
+        for first, last in combinations(range(60), 2)
+        if last - first >= 5 and not any(works[first : last + 1])
+        if len({n for start, end, nodes in hits if start < last and end > first for n in nodes}) < 2
+    ]
+    found = judged(run, progress_within_s=0.5).data.get("stall")
+    assert (found and round(found["seconds"] * 10)) == max(lengths, default=None)
+
+
+STUCK = NotRecovered({"n2": "no answer"}, 35.0)
+
+
+@pytest.mark.parametrize(
+    ("kind", "more", "is_excused"),
+    [
+        ("kill", {}, False),
+        ("corrupt", {}, True),
+        ("disk", {"observed": {"n2": {"failed": 0, "held": 5}}}, False),
+        ("disk", {"observed": {"n2": {"failed": 1}}}, True),
+        ("power", {"plan": {"unsynced": "tear"}}, False),
+        ("power", {"plan": {"unsynced": "holes"}}, True),
+        ("power", {"plan": {"unsynced": "lose", "lie": True}}, True),
+        ("clock", {"plan": {"mode": "drift"}}, False),
+        ("clock", {"plan": {"mode": "jump"}}, True),
+    ],
+)
+def test_a_cluster_has_to_recover_from_what_any_database_can_survive(kind, more, is_excused):
+    result = judged(Played().fault(kind, ["n2"], 1, 2, **more), not_recovered=STUCK)
+    assert result.verdict is (Verdict.UNKNOWN if is_excused else Verdict.INVALID)
+    assert result.findings[0].kind == "not-recovered"
+
+
+STORAGE_FAULTS = [
+    ("corrupt", {}),
+    ("disk", {"observed": {"n3": {"failed": 1}}}),
+    ("power", {"plan": {"unsynced": "holes"}}),
+]
+LONG_JUMP = ("clock", {"plan": {"mode": "jump", "jump_ms": -3_600_000}})
+
+
+def outage(*nodes, **more):
+    return NotRecovered(dict.fromkeys(nodes, "no answer"), 35.0, **more)
+
+
+@pytest.mark.parametrize(("kind", "more"), [*STORAGE_FAULTS, LONG_JUMP])
+def test_a_fault_excuses_a_peer_only_if_the_node_that_it_hit_is_down_too(kind, more):
+    run = Played().fault(kind, ["n3"], 1, 2, **more)
+    assert judged(run, not_recovered=outage("n1")).verdict is Verdict.INVALID
+    assert judged(run, not_recovered=outage("n1", "n3")).cause is Cause.EXCUSED
+    assert judged(run, not_recovered=outage("n1", lost=("n3",))).cause is Cause.EXCUSED
+
+
+def test_data_that_a_majority_has_lost_excuses_the_rest():
+    run = Played().fault("corrupt", ["n2", "n3"], 1, 2)
+    assert judged(run, not_recovered=outage("n1")).cause is Cause.EXCUSED
+
+
+@pytest.mark.parametrize(("kind", "more"), [*STORAGE_FAULTS, LONG_JUMP])
+def test_a_fault_excuses_only_the_roles_that_need_the_node_that_it_hit(kind, more):
+    run = Played().fault(kind, ["n3"], 1, 2, **more)
+    roles = {"_roles": [["n1"], ["n2"], ["n3"]], "_needs": {"n1": ["n2", "n3"], "n3": ["n2"]}}
+    assert judged(run, not_recovered=outage("n1"), **roles).cause is Cause.EXCUSED
+    assert judged(run, not_recovered=outage("n1", "n2", "n3"), **roles).verdict is Verdict.INVALID
+
+
+@pytest.mark.parametrize(
+    ("plan", "verdict"),
+    [
+        ({"mode": "jump", "jump_ms": -1_000}, Verdict.INVALID),
+        ({"mode": "strobe", "strobe_ms": 4_000}, Verdict.INVALID),
+        ({"mode": "jump", "jump_ms": -60_000}, Verdict.UNKNOWN),
+        ({"mode": "jump", "jump_ms": 60_000}, Verdict.UNKNOWN),
+    ],
+)
+def test_a_clock_jump_is_an_excuse_only_until_the_clock_has_caught_up(plan, verdict):
+    run = Played().fault("clock", ["n2"], 1, 2, plan=plan)
+    assert judged(run, not_recovered=STUCK).verdict is verdict
+    run.fault("kill", ["n2"], 50, 51)
+    assert judged(run, not_recovered=STUCK).verdict is Verdict.INVALID
+
+
+@pytest.mark.parametrize(
+    ("mode", "second", "verdict"),
+    [
+        ("eio", 5, Verdict.UNKNOWN),
+        ("eio", 15, Verdict.INVALID),
+        ("lost-flush", 15, Verdict.UNKNOWN),
+    ],
+)
+def test_disk_errors_are_no_excuse_once_the_node_has_written_again(mode, second, verdict):
+    run = Played().fault("disk", ["n1"], 1, 2, plan={"mode": mode}, observed={"n1": {"failed": 1}})
+    run.now = second * SECOND
+    assert judged(run.op("write"), not_recovered=outage("n1")).verdict is verdict
+
+
+def test_a_failure_of_the_client_is_a_different_cause_than_an_excuse():
+    stuck = outage("n1", doubts=("anything",), has_client_failed=True)
+    assert judged(Played(), not_recovered=stuck).cause is Cause.UNCHECKED_RESPONSES
+
+
+def test_a_fault_that_stays_or_a_doubt_about_the_machines_convicts_nobody():
+    left = judged(Played().fault("partition", ["n2"], 1, None), not_recovered=STUCK)
+    assert left.verdict is Verdict.UNKNOWN
+    assert left.summary.endswith("but a partition fault was not undone")
+    doubted = NotRecovered({"n2": "no answer"}, 35.0, ("n1 does not reach n2",))
+    assert judged(Played(), not_recovered=doubted).verdict is Verdict.UNKNOWN
+
+
+@pytest.mark.parametrize(
+    ("down", "plan", "verdict"),
+    [
+        (["n1", "n3"], {}, Verdict.INVALID),
+        (["n3"], {}, Verdict.UNKNOWN),
+        (["n1", "n3"], {"mode": "leader", "times": 2}, Verdict.UNKNOWN),
+        (NODES, {"mode": "leader", "times": 2}, Verdict.INVALID),
+    ],
+)
+def test_a_removal_that_was_not_undone_excuses_only_the_removed_nodes(down, plan, verdict):
+    run = Played().op("write").fault("membership", ["n3"], 1, None, plan=plan)
+    stuck = NotRecovered(dict.fromkeys(down, "no leader"), 35)
+    assert judged(run, not_recovered=stuck).verdict is verdict
+
+
+@pytest.mark.parametrize(
+    ("mode", "starts", "verdict"),
+    [
+        ("error", 2, Verdict.UNKNOWN),
+        ("error", 3, Verdict.INVALID),
+        ("lost-flush", 3, Verdict.UNKNOWN),
+    ],
+)
+def test_disk_errors_are_no_excuse_after_a_restart_on_a_sound_disk(mode, starts, verdict):
+    observed = {"n2": {"failed": 1, "lives": [1, 2]}}
+    run = Played().fault("disk", ["n2"], 1, 2, plan={"mode": mode}, observed=observed)
+    evidence = Evidence(run.faults, logs={"n2": [STARTED] * starts})
+    checker = Liveness(NODES, Traffic(is_read), not_recovered=STUCK)
+    assert checker.check(History(()), evidence).verdict is verdict

@@ -1,1 +1,0 @@
-"""The part of the final phase that all workloads share."""
