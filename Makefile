@@ -107,7 +107,7 @@ guest: base-image
 	$(BIN)/pip wheel --quiet --no-deps --wheel-dir $(GUEST)/wheel $(GUEST)/source
 	$(BIN)/labrys doctor --quiet docker
 	PYTHON=$(abspath $(BIN))/python tests/guest/build $(GUEST) $(GUEST)/wheel/*.whl \
-		$$($(BIN)/python -c 'from labrys.control.environments.docker import node_image; print(node_image._tag())')
+		$$($(BIN)/python -c 'from labrys.control.environments.docker import node_image; print(node_image.image_tag())')
 	status=0; for engine in $(ENGINES); do \
 		user=$$([ $$engine = docker ] && echo member || echo user); \
 		timeout 3600 tests/guest/run $(GUEST) $$user "/mnt/tour $$engine" || status=1; \

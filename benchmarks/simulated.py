@@ -25,7 +25,7 @@ from benchmarks.native import open_counter
 from labrys.control.base.interruption import Interruption
 from labrys.control.cli.spec_options import key_values
 from labrys.control.errors import UsageError
-from labrys.control.experiments.replay.replay import _difference
+from labrys.control.experiments.replay.replay import difference_between
 from labrys.control.hunt.swarm import vary
 from labrys.control.hunt.trial import MOVES_MAX
 from labrys.control.report.terminal.text import reason
@@ -53,7 +53,10 @@ def _pairs(options: argparse.Namespace) -> bool:
             first, second = (
                 run(interruption=Interruption(), draw=False, moves=MOVES_MAX) for _ in range(2)
             )
-            lives, difference = read_digests(first.run.path), _difference(first.run, second.run)
+            lives, difference = (
+                read_digests(first.run.path),
+                difference_between(first.run, second.run),
+            )
         verdict = first.results["verdict"]
         seen.update({"equal": difference is None, verdict: 1, "lives": len(lives)})
         seen["calls"] += sum(life.marks[-1].calls for life in lives if life.marks)

@@ -17,7 +17,7 @@ class BudgetSpent(Exception):
         self.hint = hint
 
 
-class _Overdue(BaseException):
+class Overdue(BaseException):
     """Raised from outside, wherever a check is, if it has not ended soon after its time limit.
 
     Only who has found a violation, and can leave out its explanation, may catch it.

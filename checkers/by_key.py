@@ -11,7 +11,7 @@ import msgspec
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.checker import Evidence, Limits
 from labrys.checkers.history import History, HistoryError, Operation
-from labrys.checkers.long.together import _stopped, hints
+from labrys.checkers.long.together import hints, stopped
 from labrys.checkers.models.model import known_function
 from labrys.checkers.proof import Fact
 from labrys.checkers.support.causes import main_cause
@@ -138,7 +138,7 @@ class ByKey:
             if (found := self._found_so_far(tally)) is not None:
                 results[key] = found
         result = self._together(results, missing, unjudged)
-        return result if spent is None else _stopped(result, spent)
+        return result if spent is None else stopped(result, spent)
 
     def _judge_key(self, operations: Sequence[Operation], tally: "Tally") -> CheckResult:
         """Do what `judge` does, within the budget of `tally`; put each finding there at once."""

@@ -52,17 +52,17 @@ class Evidence(msgspec.Struct, frozen=True):
     limits: Limits = Limits()
     spread: Spread | None = None
     """How to use all cores; None: one after the other."""
-    _started_at: datetime | None = None
+    started_at: datetime | None = None
     """The wall clock time at time 0 of the history."""
-    _service_logs: Mapping[str, Sequence[str]] = {}
+    service_logs: Mapping[str, Sequence[str]] = {}
     """The logs of the compose services that are not nodes."""
-    _log_files: Mapping[str, Mapping[str, Sequence[str]]] = {}
+    log_files: Mapping[str, Mapping[str, Sequence[str]]] = {}
     """The lines of a system's `log_files`, by node and by their path in the run."""
-    _leaders: Mapping[int, str] = {}
+    leaders: Mapping[int, str] = {}
     """By the id of a fault: the node that was the leader when it began, if that is known."""
-    _standstills: Sequence[tuple[int, int]] = ()
+    standstills: Sequence[tuple[int, int]] = ()
     """The times in which labrys itself did not run, on the clock of the history."""
-    _operations: Callable[[], Iterable[Operation]] | None = None
+    operations: Callable[[], Iterable[Operation]] | None = None
     """Yields all operations, for a checker of the run that gets only the history's beginning."""
 
 
@@ -150,7 +150,7 @@ def _about_real_time(history: History) -> Doubt:
 def run_checker(checker: Checker, history: History, evidence: Evidence) -> CheckResult:
     """Run one checker; its own crash becomes its own `error` and leaves the others alone."""
     try:
-        return _run_within_memory(checker, history, evidence)
+        return run_within_memory(checker, history, evidence)
     except MemoryError:
         return CheckResult(
             verdict=Verdict.UNKNOWN,
@@ -160,7 +160,7 @@ def run_checker(checker: Checker, history: History, evidence: Evidence) -> Check
         )
 
 
-def _run_within_memory(checker: Checker, history: History, evidence: Evidence) -> CheckResult:
+def run_within_memory(checker: Checker, history: History, evidence: Evidence) -> CheckResult:
     """Do the same, but raise MemoryError: the caller may know a way that needs less."""
     try:
         result = judged(checker, history, evidence)

@@ -72,7 +72,7 @@ class FaultEvent(msgspec.Struct, frozen=True, omit_defaults=True):
     False if the process of a target has ended, so that the fault did more than that."""
 
 
-def _event_text(at: Mapping[str, Any], *, is_brief: bool = False) -> str:
+def event_text(at: Mapping[str, Any], *, is_brief: bool = False) -> str:
     """Return `FaultEvent.at` in words that continue "killed"."""
     if "place" not in at:
         return f"after the wait for the event {at.get('event')} timed out"

@@ -58,11 +58,11 @@ _MAY_CHANGE_NOTHING: Final = frozenset({"add", "remove", "broadcast"})
 """Those of a set, which return false for what was there, or not there, already."""
 _REFUSABLE: Final = (ARGUED | {"acquire", "release"}) - _MAY_CHANGE_NOTHING
 """Functions that return false when they did nothing."""
-_COMPARED: Final = ARGUED | _REFUSABLE
+COMPARED: Final = ARGUED | _REFUSABLE
 """Functions whose ok can say that something else happened than was asked for, or nothing."""
 _ACCUMULATING: Final = frozenset({"add", "append"})
 """Those whose answer is often the new total, or length."""
-_OK, _FAIL, _INFO = OpType.OK, OpType.FAIL, OpType.INFO
+OK, FAIL, INFO = OpType.OK, OpType.FAIL, OpType.INFO
 """Looking up a member of an enum is slow, and every checker asks these of every operation."""
 
 
@@ -96,7 +96,7 @@ class Operation(msgspec.Struct, frozen=True, gc=False):
     @property
     def ret(self) -> int | None:
         """Index of the completion, or None while the outcome is open: it may still take effect."""
-        if self.completion is None or self.completion.type is _INFO:
+        if self.completion is None or self.completion.type is INFO:
             return None
         return self.completion.index
 
@@ -118,24 +118,24 @@ class Operation(msgspec.Struct, frozen=True, gc=False):
     @property
     def value(self) -> Any:
         """The value of the completion if it is ok, else the one invoked with."""
-        if self.completion is not None and self.completion.type is _OK:
+        if self.completion is not None and self.completion.type is OK:
             return self.completion.value
         return self.invoke.value
 
     @property
     def is_ok(self) -> bool:
         """Whether it certainly happened."""
-        return self.completion is not None and self.completion.type is _OK
+        return self.completion is not None and self.completion.type is OK
 
     @property
     def is_fail(self) -> bool:
         """Whether it certainly did not happen."""
-        return self.completion is not None and self.completion.type is _FAIL
+        return self.completion is not None and self.completion.type is FAIL
 
     @property
     def is_info(self) -> bool:
         """Whether nobody knows."""
-        return self.completion is None or self.completion.type is _INFO
+        return self.completion is None or self.completion.type is INFO
 
 
 class Doubt(NamedTuple):
@@ -402,12 +402,12 @@ def _paired(ops: Sequence[Op]) -> tuple[list[Operation], Op | None]:
         if kind is is_info:
             crashed[process] = op
         # 0 is equal to False, which is another answer.
-        if op.f in _COMPARED and (
+        if op.f in COMPARED and (
             op.value is False or (op.value is not None and op.value != invoke.value)
         ):
-            happened = _happened(invoke, op, position)
+            happened = as_completed(invoke, op, position)
             if happened is not invoke:
-                if kind is not is_fail and not _fills(invoke.value, happened.value):
+                if kind is not is_fail and not fills(invoke.value, happened.value):
                     overruled.append(op)
                 invoke = happened
         operations[place] = Operation(invoke, op)
@@ -418,7 +418,7 @@ def _paired(ops: Sequence[Op]) -> tuple[list[Operation], Op | None]:
     return paired, _first_answer(overruled, paired) if overruled else None
 
 
-def _happened(invoke: Op, end: Op, position: int) -> Op:
+def as_completed(invoke: Op, end: Op, position: int) -> Op:
     """Return the invocation as the completion tells it, whose value is another one.
 
     That value can be what happened, or what the database answered: `true`, "OK", a revision.
@@ -446,12 +446,12 @@ def without_effect(end: Op, position: int = 0) -> HistoryError:
     )
 
 
-def _fills(asked: Any, told: Any) -> bool:
+def fills(asked: Any, told: Any) -> bool:
     """Whether `told` is what was asked, with values in the place of nulls."""
     if asked is None or asked == told:
         return True
     if isinstance(asked, list) and isinstance(told, list) and len(asked) == len(told):
-        return all(map(_fills, asked, told))
+        return all(map(fills, asked, told))
     return False
 
 

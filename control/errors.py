@@ -34,7 +34,7 @@ class ClusterError(LabrysError):
     """The nodes misbehaved. The message names the node, the request and the response."""
 
 
-class _NotHealthyError(ClusterError):
+class NotHealthyError(ClusterError):
     """Nodes were waited for in vain."""
 
     def __init__(self, message: str, nodes: Mapping[str, str] = {}, logs: str = "") -> None:
@@ -44,7 +44,7 @@ class _NotHealthyError(ClusterError):
         self.logs = logs
 
 
-class _RefusedUndoError(ClusterError):
+class RefusedUndoError(ClusterError):
     """An undo that the database itself has to carry out, and did not."""
 
 

@@ -41,7 +41,7 @@ class Node:
         self._ended: asyncio.Future[int] = self._loop.create_future()
         self._threads = ThreadPoolExecutor(1, thread_name_prefix="snapshot")
         self.scheduler: Scheduler = self._loop
-        self.rng = random.Random(settings._own_seed)
+        self.rng = random.Random(settings.own_seed)
         self.say = say
         self.now_ms = _now_ms
         self.wall_ms = _wall_ms

@@ -41,6 +41,6 @@ class Settings(msgspec.Struct, frozen=True):
         return Configuration(voters=tuple(self.peers), addresses=addresses)
 
     @property
-    def _own_seed(self) -> str | None:
+    def own_seed(self) -> str | None:
         """Nodes that drew the same timeouts would split their votes again and again."""
         return None if self.seed is None else f"{self.seed}/{self.config.id}"

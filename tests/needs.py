@@ -29,7 +29,7 @@ def _browser() -> str | None:
 
 def _compose() -> str | None:
     words = compose.command()
-    is_there = words is not None and not compose._is_old(words)
+    is_there = words is not None and not compose.is_old(words)
     return None if is_there else "there is no Compose v2; `make tools` installs it"
 
 

@@ -13,7 +13,7 @@ def needs_only_keys(workload: Workload[Any], options: Any) -> bool:
     final = workload.final_generator
     if getattr(final, "func", None) is eventual.final_reads:
         return eventual.level(options) is None
-    others = bank._final_reads, queue.drain, compare.final_ops, unique_ids.final_ops
+    others = bank.final_reads_of_accounts, queue.drain, compare.final_ops, unique_ids.final_ops
     return final is keyed_workload.final_reads or final in others
 
 

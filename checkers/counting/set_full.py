@@ -40,7 +40,7 @@ LINEARIZABLE: Final = final_reads.LINEARIZABLE
 _KINDS: Final = ("lost", "stale", "unexpected", "duplicated")
 
 
-class _Element:
+class Element:
     """What happened to one element."""
 
     def __init__(self) -> None:
@@ -253,7 +253,7 @@ def _ends_stale(operations: Sequence[Operation], budget: Budget) -> bool:
 
 def _known(
     operations: Sequence[Operation], budget: Budget, *, without: frozenset[Any]
-) -> dict[Any, _Element]:
+) -> dict[Any, Element]:
     """Return the other elements that were added, with when they were known and last seen."""
     elements = {value: one for value, one in _elements(operations).items() if value not in without}
     for read, seen, _ in _reads(operations) if elements else ():
@@ -264,12 +264,12 @@ def _known(
     return elements
 
 
-def _settled(operations: Sequence[Operation], budget: Budget) -> dict[Any, _Element]:
+def settled(operations: Sequence[Operation], budget: Budget) -> dict[Any, Element]:
     """Return the elements that all reads have from some time on, with the last one that had not."""
     elements = _known(operations, budget, without=frozenset())
     reads = _reads(operations)
     _look_for_absence(elements, reads, budget)
-    last = {read.call for read in final_reads._last_of_each([read for read, _, _ in reads])}
+    last = {read.call for read in final_reads.last_of_each([read for read, _, _ in reads])}
     return {
         value: element
         for value, element in elements.items()
@@ -277,7 +277,7 @@ def _settled(operations: Sequence[Operation], budget: Budget) -> dict[Any, _Elem
     }
 
 
-def _tell_of(value: Any, element: _Element, tally: Tally) -> None:
+def _tell_of(value: Any, element: Element, tally: Tally) -> None:
     """Say of an element that was missing whether it came back."""
     missed, seen = element.missed, element.last_seen
     assert missed is not None, "it was missing"
@@ -285,14 +285,14 @@ def _tell_of(value: Any, element: _Element, tally: Tally) -> None:
         _tell_of_loss(value, element, tally)
         return
     message = f"Stale read: {answered(missed, counted(len(missed.value), 'element'))} without "
-    message += f"{_introduced(value, element)} before the read began; "
+    message += f"{introduced(value, element)} before the read began; "
     message += f"{_name(value)} was returned again {by(seen)}."
     ops = [element.adds[0].call, missed.call, seen.call]
-    tally.tell("stale", message, ops, _proof(told(value), element), moment=missed.ret)
+    tally.tell("stale", message, ops, proof(told(value), element), moment=missed.ret)
 
 
 def _tell_of_duplicate(
-    value: Any, count: int, element: _Element | None, read: Operation, tally: Tally
+    value: Any, count: int, element: Element | None, read: Operation, tally: Tally
 ) -> None:
     """Say that a read is the first to have an element more than once."""
     times = "twice" if count == 2 else f"{count} times"
@@ -306,19 +306,19 @@ def _tell_of_duplicate(
     tally.tell("duplicated", f"{message}.", ops, facts, moment=read.ret)
 
 
-def _tell_of_loss(value: Any, element: _Element, tally: Tally) -> None:
+def _tell_of_loss(value: Any, element: Element, tally: Tally) -> None:
     missed, seen = element.missed, element.last_seen
     assert missed is not None, "it was missing"
-    name = _introduced(value, element)
+    name = introduced(value, element)
     if seen is None or seen is element.known_by:
         message = f"Lost: {name} is missing from all later reads."
     else:
         message = f"Lost: {name} was last returned {by(seen)} and is missing from all later reads."
     ops = [element.adds[0].call, missed.call, *(() if seen is None else (seen.call,))]
-    tally.tell("lost", message, ops, _proof(told(value), element), moment=element.known)
+    tally.tell("lost", message, ops, proof(told(value), element), moment=element.known)
 
 
-def _introduced(value: Any, element: _Element) -> str:
+def introduced(value: Any, element: Element) -> str:
     known_by = element.known_by
     assert known_by is not None, "it had to be there"
     how = "first returned" if known_by.f == "read" else "acknowledged"
@@ -329,7 +329,7 @@ def _name(value: Any) -> str:
     return shortened(told(value))
 
 
-def _proof(name: str, element: _Element) -> Iterator[Fact]:
+def proof(name: str, element: Element) -> Iterator[Fact]:
     """Yield the life of an element that was missing, event by event."""
     add, missed, seen = element.adds[0], element.missed, element.last_seen
     assert missed is not None, "it was missing"
@@ -348,11 +348,11 @@ def _proof(name: str, element: _Element) -> Iterator[Fact]:
         yield ended(seen, f"read {name}{', the last one that did' if is_last else ' again'}")
 
 
-def _elements(operations: Sequence[Operation]) -> dict[Any, _Element]:
-    elements: dict[Any, _Element] = {}
+def _elements(operations: Sequence[Operation]) -> dict[Any, Element]:
+    elements: dict[Any, Element] = {}
     for operation in operations:
         if operation.f != "read" and not operation.is_fail:
-            element = elements.setdefault(as_key(operation.invoke.value), _Element())
+            element = elements.setdefault(as_key(operation.invoke.value), Element())
             element.adds.append(operation)
             if operation.is_ok:
                 element.note(operation)
@@ -371,7 +371,7 @@ def _reads(operations: Sequence[Operation]) -> list[tuple[Operation, set[Any], l
 
 
 def _look(
-    elements: dict[Any, _Element],
+    elements: dict[Any, Element],
     failed: Mapping[Any, Operation],
     read: Operation,
     seen: set[Any],
@@ -418,7 +418,7 @@ def _look(
 
 
 def _look_for_absence(
-    elements: dict[Any, _Element],
+    elements: dict[Any, Element],
     reads: Sequence[tuple[Operation, set[Any], list[Any]]],
     budget: Budget,
 ) -> None:

@@ -39,7 +39,7 @@ def check_report(folder: Path, limits: Limits) -> CheckResult:
             revisions.take(call)
         revisions.end()
     except Wrong as wrong:
-        position = watches._position if revisions is None else revisions._position()
+        position = watches.position if revisions is None else revisions.position()
         return CheckResult(
             Verdict.INVALID,
             f"not linearizable: {_summary(revisions, watches, len(found))}",

@@ -133,7 +133,7 @@ class Revisions:
         self._current, self._is_replaying = None, False
         self._compactions.assert_explained()
 
-    def _position(self) -> dict[str, int]:
+    def position(self) -> dict[str, int]:
         """Identify what was being judged when Wrong was raised: a request, or else a revision."""
         if self._current is None:
             return {"revision": self.revision} if self._is_replaying else {}

@@ -145,14 +145,14 @@ class Watches:
         """When somebody was told first of a revision."""
         self._watches: list[Watch] = []
         self._active: list[Watch] = []
-        self._position: dict[str, int] = {}
+        self.position: dict[str, int] = {}
         """Identifies the last message that was taken."""
 
     def see(self, client: int, messages: Iterable[tuple[WatchRequest, WatchResponse]]) -> None:
         """Take all that the watches of a client were told. Raises Wrong."""
         request = None
         for asked, response in messages:
-            self._position = {"client": client, "received_ns": response.time}
+            self.position = {"client": client, "received_ns": response.time}
             if asked is not request:
                 request = asked
                 self._watches.append(Watch(client, asked))

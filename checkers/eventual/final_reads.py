@@ -58,15 +58,15 @@ def final_reads(operations: Sequence[Operation], since: int | None) -> FinalRead
     reads = [one for one in operations if one.f == "read"]
     rounds = {read.call: found for read in reads if (found := _round_of(read)) is not None}
     if rounds:
-        last = _last_of_each([read for read in reads if read.call in rounds])
+        last = last_of_each([read for read in reads if read.call in rounds])
         asked = next(iter(rounds.values())).nodes
         return FinalReads(last, [read for read in last if rounds[read.call].last], asked)
     if since is not None:
-        last = _last_of_each([read for read in reads if read.call > since])
+        last = last_of_each([read for read in reads if read.call > since])
         return FinalReads(last, last)
     writes = [one for one in operations if one.f != "read" and not one.is_fail]
     quiet = max((one.ret or one.call for one in writes), default=-1)
-    last = _last_of_each([read for read in reads if read.call > quiet])
+    last = last_of_each([read for read in reads if read.call > quiet])
     if not _is_everybody(last, operations):
         # A process that stopped reading may have talked to the same node as a later one.
         last = [read for read in last if (read.ret or 0) > last[-1].call]
@@ -82,7 +82,7 @@ def _round_of(read: Operation) -> Round | None:
         return None  # a value of somebody else's
 
 
-def _last_of_each(reads: Sequence[Operation]) -> list[Operation]:
+def last_of_each(reads: Sequence[Operation]) -> list[Operation]:
     """Return the last successful read of each node, or else process, in order of invocation."""
     last = {read.invoke.node or read.process: read for read in reads if read.is_ok}
     return sorted(last.values(), key=lambda read: read.call)

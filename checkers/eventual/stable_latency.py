@@ -10,7 +10,7 @@ import msgspec
 
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.checker import Evidence
-from labrys.checkers.counting.set_full import _Element, _introduced, _proof, _settled
+from labrys.checkers.counting.set_full import Element, introduced, proof, settled
 from labrys.checkers.history import History
 from labrys.checkers.run.quantiles import quantile
 from labrys.checkers.support.causes import at_limit
@@ -36,7 +36,7 @@ class StableLatency(msgspec.Struct, frozen=True):
     def check(self, history: History, evidence: Evidence) -> CheckResult:
         """Measure the one set of `history`."""
         try:
-            elements = _settled(history.operations, Budget(evidence.limits))
+            elements = settled(history.operations, Budget(evidence.limits))
         except BudgetSpent as spent:
             return at_limit(spent)
         limits = {"median": (0.5, self.median_ms), "maximum": (1, self.max_ms)}
@@ -64,14 +64,14 @@ class StableLatency(msgspec.Struct, frozen=True):
         )
 
 
-def _too_slow(what: str, limit_ms: float, value: object, element: _Element) -> Finding:
+def _too_slow(what: str, limit_ms: float, value: object, element: Element) -> Finding:
     missed, known_by = element.missed, element.known_by
     assert missed is not None, "it has a latency"
     assert known_by is not None, "it had to be there"
     ops = sorted({element.adds[0].call, known_by.call, missed.call})
     message = (
         f"Too slow: the {what} stable latency is {element.hidden_ns / 1000000.0:.1f} ms, above "
-        f"the limit of {limit_ms:g} ms; {_introduced(value, element)} was still missing from a "
+        f"the limit of {limit_ms:g} ms; {introduced(value, element)} was still missing from a "
         f"read that began{on_node(missed)}{began_at(missed)}."
     )
     data = {
@@ -79,6 +79,6 @@ def _too_slow(what: str, limit_ms: float, value: object, element: _Element) -> F
         "core": ops,
         "window": [ops[0], ops[-1]],
         "short": message,
-        "proof": list(_proof(told(value), element))[:-1],  # without the last read that had it
+        "proof": list(proof(told(value), element))[:-1],  # without the last read that had it
     }
     return Finding(message, ops=tuple(ops), data=data, moment=missed.ret)

@@ -49,7 +49,7 @@ def read_event_lines(text: bytes) -> Events | None:
         return None
 
 
-def _read_pieces(texts: Iterable[bytes]) -> Iterator[Events]:
+def read_pieces(texts: Iterable[bytes]) -> Iterator[Events]:
     """Yield the events of each piece of a text. Raises `ValueError` if it must be read whole."""
     reader = _Reader()
     for text in texts:

@@ -64,12 +64,12 @@ def events_of(
 
     The records are events, or whole operations if the first is one. Raises `LineError`.
     """
-    from labrys.checkers.formats.intervals import _are_whole, _operations_in
+    from labrys.checkers.formats.intervals import are_whole, operations_in
     from labrys.checkers.formats.records.event_records import events_in
     from labrys.checkers.formats.records.records import Records
 
     records = Records(events, layout)
-    return (_operations_in if _are_whole(records) else events_in)(records)._replace(torn=torn)
+    return (operations_in if are_whole(records) else events_in)(records)._replace(torn=torn)
 
 
 def op_of(fields: Mapping[str, Any], *, in_seconds: bool = False) -> Op:
@@ -107,13 +107,13 @@ def key_text(key: Any) -> str:
     return key if isinstance(key, str) else json_text(key)
 
 
-def _is_transaction(value: Any) -> bool:
+def is_transaction(value: Any) -> bool:
     """Whether a value is a list of reads, writes and appends, such as [["r", k, v]]."""
     is_list = isinstance(value, list) and bool(value)
     return is_list and all(isinstance(one, list) and one[:1] in _STEPS for one in value)
 
 
-def _assert_ok_without_error(events: Events, *, are_remarks: bool = False) -> None:
+def assert_ok_without_error(events: Events, *, are_remarks: bool = False) -> None:
     """Raise `LineError` for an event that is ok and has an error.
 
     In Jepsen errors `are_remarks`: a test may know that a call did its work though it failed, and

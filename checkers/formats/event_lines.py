@@ -22,7 +22,7 @@ from labrys.checkers.op import Op, OpDecoder
 
 _PIECE_BYTES: Final = 1 << 15
 _LINE_BYTES_MAX: Final = 1 << 24
-_decode: Final = msgspec.json.Decoder(Op).decode_lines
+decode_lines: Final = msgspec.json.Decoder(Op).decode_lines
 
 
 class EventFile:
@@ -62,16 +62,16 @@ class EventFile:
         self.history = history
         self.readings: dict[str, Any] = {}
         """What was noticed when it was last read, such as a `torn` last line."""
-        self._kept: History | None = None
+        self.kept: History | None = None
 
     def whole(self, *, keep: bool = False) -> History:
         """Return all of it in memory; with `keep`, the next call need not read it again."""
-        history = self._kept if self.history is None else self.history
+        history = self.kept if self.history is None else self.history
         if history is None:
             history = read_any(
                 self.name, self.form, keyed=self.keyed, layout=self.layout, joined=self.joined
             )
-        self._kept = history if keep else None
+        self.kept = history if keep else None
         self.readings = {"torn": history.torn, **history.readings}
         return history
 
@@ -84,16 +84,16 @@ class EventFile:
         self._assert_ours()
         decode = decode or OpDecoder().decode_lines
         for lines in self.pieces():
-            yield _decoded(lines, decode)
+            yield decoded(lines, decode)
 
-    def _plain(self) -> Iterator[Op]:
-        return chain.from_iterable(self._plain_batches())
+    def plain(self) -> Iterator[Op]:
+        return chain.from_iterable(self.plain_batches())
 
-    def _plain_batches(self) -> Iterator[list[Op]]:
+    def plain_batches(self) -> Iterator[list[Op]]:
         """Yield the `batches` sooner, for whoever does not keep them."""
-        return map(_decoded, self._event_pieces())
+        return map(decoded, self.event_pieces())
 
-    def _event_pieces(self) -> Iterator[bytes]:
+    def event_pieces(self) -> Iterator[bytes]:
         """Yield the `pieces` as long as the decoder reads them as `whole` does. Raises Unfit."""
         self._assert_ours()
         for lines in self.pieces():
@@ -109,7 +109,7 @@ class EventFile:
         if self.form != "jsonl":
             raise Unfit(f"its format is {self.form}, not jsonl")
 
-    def _growing(self, more: Callable[[], bool]) -> "EventFile":
+    def growing(self, more: Callable[[], bool]) -> "EventFile":
         """Return the same file, with another `more`."""
         file = copy(self)
         file.more = more
@@ -161,7 +161,7 @@ def _read(file: IO[bytes], size_bytes: int) -> bytes:
         raise HistoryError(f"{file.name}:1: {why}") from None
 
 
-def _decoded(lines: bytes, decode: Callable[[bytes], list[Op]] = _decode) -> list[Op]:
+def decoded(lines: bytes, decode: Callable[[bytes], list[Op]] = decode_lines) -> list[Op]:
     """Return the events that stand on these lines. Raises Unfit if one is none."""
     try:
         return decode(lines)

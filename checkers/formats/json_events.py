@@ -14,7 +14,7 @@ from typing import Any, Final, NoReturn, TypeAlias
 
 import msgspec
 
-from labrys.checkers.formats.event import Events, _assert_ok_without_error, events_of, op_of
+from labrys.checkers.formats.event import Events, assert_ok_without_error, events_of, op_of
 from labrys.checkers.formats.records.layout import USUAL, Layout
 from labrys.checkers.formats.text_file import LineError, pieces_of
 from labrys.checkers.op import Op, OpDecoder, OpType
@@ -34,10 +34,10 @@ def read_json(text: bytes, layout: Layout = USUAL) -> Events:
         text = _COMMENT.sub(b"", text)
     events = None if layout else _plain_events(text)
     if events is None:
-        values, torn = _json_values(text)
+        values, torn = json_values(text)
         events = events_of(values, torn=torn, layout=layout)
     if b"error" in text:
-        _assert_ok_without_error(events)
+        assert_ok_without_error(events)
     return events
 
 
@@ -130,7 +130,7 @@ def _decoded(text: bytes) -> list[Op]:
     return ops
 
 
-def _json_values(text: bytes) -> tuple[_Values, bool]:
+def json_values(text: bytes) -> tuple[_Values, bool]:
     """Return the records of a text, and whether it was cut off in the last one."""
     first = next((line for line in text.split(b"\n", 100) if line.strip()), b"")
     try:

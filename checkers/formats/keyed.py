@@ -47,11 +47,11 @@ def is_keyed(ops: Iterable[Op]) -> bool | None:
 
 def by_value(events: Events) -> Events:
     """Take the keys out of the values. Raises `LineError` where there is none."""
-    entries = _by_value(zip(events.ops, events.lines, strict=True), IN_MEMORY)
+    entries = entries_by_value(zip(events.ops, events.lines, strict=True), IN_MEMORY)
     return events._replace(ops=[op for op, _ in entries])
 
 
-def _by_value(entries: Iterable[Entry], store: Store) -> Iterable[Entry]:
+def entries_by_value(entries: Iterable[Entry], store: Store) -> Iterable[Entry]:
     late: dict[int, str] = {}
     split = store.keep(_with_keys(entries, late))
     if not late:

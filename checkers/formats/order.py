@@ -15,10 +15,10 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from labrys.checkers.formats.event import Events, _is_transaction
+from labrys.checkers.formats.event import Events, is_transaction
 from labrys.checkers.formats.streaming.store import IN_MEMORY, Entry, Ranked, Store, clients_of
 from labrys.checkers.formats.text_file import LineError
-from labrys.checkers.formats.ties import _timed, are_tied, loosened
+from labrys.checkers.formats.ties import are_tied, loosened, ranked_by_time
 from labrys.checkers.history import FOREVER, ORDER, UNTIMED, Doubt, History, HistoryError
 from labrys.checkers.op import NEMESIS, Op, OpType
 
@@ -33,7 +33,7 @@ class Arranged(NamedTuple):
     lines: Sequence[int]
 
 
-class _Order(NamedTuple):
+class Order(NamedTuple):
     """An order for events, and why it may not be the right one."""
 
     entries: Iterable[Entry]
@@ -50,17 +50,17 @@ def arrange(
 
     `readings` and `doubts` are what is known already of how they were read.
     """
-    numbers = _numbers_for_names(events.ops)
-    ops = [_with_number(op, numbers) for op in events.ops] if numbers else events.ops
+    numbers = numbers_for_names(events.ops)
+    ops = [with_number(op, numbers) for op in events.ops] if numbers else events.ops
     readings = {**(readings or {}), **({"clients": numbers} if numbers else {})}
     try:
         if events.by_time:
-            doubts = (*doubts, *_about_ties(list(zip(ops, events.lines, strict=True))))
+            doubts = (*doubts, *about_ties(list(zip(ops, events.lines, strict=True))))
         history = History(ops, torn=events.torn, readings=readings, doubts=doubts)
         return Arranged(history, events.lines)
     except HistoryError:
         pass  # they are not in order as they stand, or nothing is
-    order = _reordered(list(zip(ops, events.lines, strict=True)), IN_MEMORY)
+    order = reordered(list(zip(ops, events.lines, strict=True)), IN_MEMORY)
     if order.name:
         readings[ORDER] = order.name
     history = _history(
@@ -73,7 +73,7 @@ def arrange(
     return Arranged(history, [line for _, line in order.entries])
 
 
-def _numbers_for_names(ops: Iterable[Op]) -> dict[str, int]:
+def numbers_for_names(ops: Iterable[Op]) -> dict[str, int]:
     """Return a number for every client that has a name.
 
     Whoever invokes something is a client. What a nemesis does has neither beginning nor end.
@@ -90,13 +90,13 @@ def _numbers_for_names(ops: Iterable[Op]) -> dict[str, int]:
     return {name: number for number, name in enumerate(named, highest + 1)}
 
 
-def _with_number(op: Op, numbers: Mapping[str, int]) -> Op:
+def with_number(op: Op, numbers: Mapping[str, int]) -> Op:
     if isinstance(op.process, str) and op.process in numbers:
         return msgspec.structs.replace(op, process=numbers[op.process])
     return op
 
 
-def _reordered(entries: Iterable[Entry], store: Store) -> _Order:
+def reordered(entries: Iterable[Entry], store: Store) -> Order:
     """Return the order of events that are no history as they stand."""
     entries = _by_index(entries, store)
     if not _lack_invocations(entries):
@@ -105,11 +105,11 @@ def _reordered(entries: Iterable[Entry], store: Store) -> _Order:
     is_one = len({op.process for op in clients_of(entries)}) == 1
     entries, clients = _with_fresh_processes(store.keep(_with_invocations(entries)), store)
     if is_one:
-        return _Order(entries, clients=clients)
-    return _Order(store.sort(_earliest(entries)), UNTIMED, clients=clients)
+        return Order(entries, clients=clients)
+    return Order(store.sort(_earliest(entries)), UNTIMED, clients=clients)
 
 
-def _about_ties(entries: Iterable[Entry]) -> tuple[Doubt, ...]:
+def about_ties(entries: Iterable[Entry]) -> tuple[Doubt, ...]:
     """Say what is unknown of an order that was made from times."""
     if not are_tied(entries):
         return ()
@@ -153,13 +153,13 @@ def _indices_rise(entries: Iterable[Entry]) -> bool:
     return all(a < b for a, b in pairwise(op.index for op, _ in entries if op.index >= 0))
 
 
-def _by_lines_or_time(entries: Iterable[Entry], clients: Mapping[int, int], store: Store) -> _Order:
+def _by_lines_or_time(entries: Iterable[Entry], clients: Mapping[int, int], store: Store) -> Order:
     if not _contradict(clients_of(entries)) or any(op.time < 0 for op in clients_of(entries)):
-        return _Order(entries, clients=clients)
+        return Order(entries, clients=clients)
     hint = "sort the lines by time if all clocks agree, or leave the times out if they do not"
     if _is_one_clock(clients_of(entries)):
-        timed = store.sort(_timed(_unnumbered(entries)))
-        doubts = _about_ties(timed)
+        timed = store.sort(ranked_by_time(_unnumbered(entries)))
+        doubts = about_ties(timed)
         if _end_late(clients_of(entries)):
             by_lines = Doubt(
                 "the line order and the timestamps disagree about the order in which operations "
@@ -169,15 +169,15 @@ def _by_lines_or_time(entries: Iterable[Entry], clients: Mapping[int, int], stor
                 only_invalid=_are_joined(clients_of(entries)),
             )
             doubts = (by_lines, *doubts)
-        return _Order(timed, "time", doubts, clients)
+        return Order(timed, "time", doubts, clients)
     if _overlap(clients_of(entries)):
-        return _Order(entries, "lines", clients=clients)
+        return Order(entries, "lines", clients=clients)
     earliest = Doubt(
         "one client's timestamps go backwards, and in line order no two operations overlap",
         hint,
         lambda: _history(store.sort(_earliest(entries)), clients=clients),
     )
-    return _Order(entries, "lines", (earliest,), clients)
+    return Order(entries, "lines", (earliest,), clients)
 
 
 def _unnumbered(entries: Iterable[Entry]) -> Iterator[Entry]:
@@ -188,7 +188,7 @@ def _unnumbered(entries: Iterable[Entry]) -> Iterator[Entry]:
 def _lack_invocations(entries: Iterable[Entry]) -> bool:
     """Whether there are only the ends of transactions."""
     are_ends = all(
-        op.type is not OpType.INVOKE and (op.f == "txn" or _is_transaction(op.value))
+        op.type is not OpType.INVOKE and (op.f == "txn" or is_transaction(op.value))
         for op in clients_of(entries)
     )
     return are_ends and next(clients_of(entries), None) is not None

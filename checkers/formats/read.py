@@ -21,16 +21,16 @@ import msgspec
 from labrys.checkers.formats.edn import read_recorded
 from labrys.checkers.formats.edn_events import plain_fields
 from labrys.checkers.formats.edn_lines import read_event_lines
-from labrys.checkers.formats.event import Events, _assert_ok_without_error, events_of
+from labrys.checkers.formats.event import Events, assert_ok_without_error, events_of
 from labrys.checkers.formats.jepsen_log import is_log, read_log
-from labrys.checkers.formats.json_events import _json_values, read_json
+from labrys.checkers.formats.json_events import json_values, read_json
 from labrys.checkers.formats.keyed import by_value, is_keyed
 from labrys.checkers.formats.order import Arranged, arrange
 from labrys.checkers.formats.records.layout import USUAL, Layout, UnclearLine, layout_of
 from labrys.checkers.formats.sessions import format_of, read_dbcop, read_polysi
 from labrys.checkers.formats.text_file import (
     LineError,
-    _assert_no_archive,
+    assert_no_archive,
     read_head,
     read_unpacked,
 )
@@ -38,7 +38,7 @@ from labrys.checkers.history import Doubt, History, HistoryError, unreadable
 from labrys.checkers.op import Op, OpType
 
 if TYPE_CHECKING:
-    from labrys.checkers.formats.intervals import _Pairs
+    from labrys.checkers.formats.intervals import Pairs
 
 AUTO: Final = "auto"
 FORMATS: Final = (
@@ -55,8 +55,8 @@ FORMATS: Final = (
 INITIAL: Final = {"porcupine-kv": ""}
 """What an object of the format reads as before anything was written, where that is no null."""
 _PORCUPINE: Final = re.compile(r'\{(?=[^}]*:f :(?:get|put|append)\b)(?=[^}]*:key ")')
-_EMPTY_READ: Final = 'a read returned "", which may mean that it found nothing'
-_PAIRS: Final = "every value is a pair, which may be [key, value]"
+EMPTY_READ: Final = 'a read returned "", which may mean that it found nothing'
+PAIRS: Final = "every value is a pair, which may be [key, value]"
 _FILE_LINES: Final = 1 << 40
 """The lines of joined files are numbered as if each file had so many."""
 _RETRIED_BYTES_MAX: Final = 1 << 20
@@ -87,7 +87,7 @@ def read_any(
     Raises `HistoryError` naming path and line; `OSError` when the file cannot be read.
     """
     paths = (path, *joined)
-    return _arranged(paths, _detect_all(paths) if form == AUTO else form, layout, keyed).history
+    return _arranged(paths, detect_all(paths) if form == AUTO else form, layout, keyed).history
 
 
 def with_line(path: str | Path, form: str, history: History, error: HistoryError) -> HistoryError:
@@ -106,14 +106,14 @@ def with_line(path: str | Path, form: str, history: History, error: HistoryError
     paths = readings.get("joined", [path])
     layout = layout_of(*(readings.get(name, ()) for name in Layout.__struct_fields__))
     number, line = divmod(_arranged(paths, form, layout, False).lines[position], _FILE_LINES)
-    hint = "" if form in _FIXED else _about_functions(history, str(error))
+    hint = "" if form in FIXED else _about_functions(history, str(error))
     return HistoryError(f"{paths[number]}:{line}: {error}{hint}", position, op_index=index)
 
 
 def detect(path: str | Path) -> str:
     """Return the format of a history file by its first words. Raises `HistoryError` if unknown."""
     try:
-        _assert_no_archive(path)
+        assert_no_archive(path)
     except LineError as error:
         raise HistoryError(f"{path}: {error}") from None
     head = re.sub(r"\A(?:\s|(?:# |#!|//)[^\n]*\n)+", "", read_head(path))
@@ -137,7 +137,7 @@ def detect(path: str | Path) -> str:
     )
 
 
-def _detect_all(paths: Sequence[str | Path]) -> str:
+def detect_all(paths: Sequence[str | Path]) -> str:
     """Return the format of files that are joined. Raises `HistoryError` if they have several."""
     formats = {detect(path): path for path in paths if len(paths) == 1 or read_head(path).strip()}
     if len(formats) > 1:
@@ -146,7 +146,7 @@ def _detect_all(paths: Sequence[str | Path]) -> str:
     return next(iter(formats), "jsonl")
 
 
-def _read_text(text: bytes, form: str, layout: Layout = USUAL) -> Events:
+def read_text(text: bytes, form: str, layout: Layout = USUAL) -> Events:
     """Return the events of a text, or of some whole lines of it. Raises `LineError`."""
     with _long_numbers_refused(text):
         if form == "jsonl":
@@ -155,7 +155,7 @@ def _read_text(text: bytes, form: str, layout: Layout = USUAL) -> Events:
             from labrys.checkers.formats.records.table import read_table
 
             return read_table(text, form, layout)
-        return _FIXED[form](text) if form in _FIXED else _read_edn(text, layout)
+        return FIXED[form](text) if form in FIXED else _read_edn(text, layout)
 
 
 @contextmanager
@@ -172,24 +172,24 @@ def _long_numbers_refused(text: bytes) -> Iterator[None]:
         raise LineError(f"a number has more than {digits_max} digits", line) from None
 
 
-def _read_pairs(text: bytes, form: str, layout: Layout = USUAL) -> "tuple[_Pairs, Events] | None":
+def read_pairs(text: bytes, form: str, layout: Layout = USUAL) -> "tuple[Pairs, Events] | None":
     """Return the whole operations of JSON or a table as they are written, and no events but what
     is known of them; None if the records are events. Raises `LineError`."""
-    from labrys.checkers.formats.intervals import _are_whole, _pairs_in
+    from labrys.checkers.formats.intervals import are_whole, pairs_in
     from labrys.checkers.formats.records.records import Records
     from labrys.checkers.formats.records.table import table_values
 
     guesses: frozenset[str] = frozenset()
     values: Sequence[tuple[object, int]]
     if form == "jsonl":
-        values, torn = _json_values(text)
+        values, torn = json_values(text)
     else:
         with _long_numbers_refused(text):
             values, torn, guesses = table_values(text, form, layout)
     records = Records(values, layout)
-    if not _are_whole(records):
+    if not are_whole(records):
         return None
-    pairs, about = _pairs_in(records)
+    pairs, about = pairs_in(records)
     return pairs, about._replace(torn=torn, guesses=about.guesses | guesses)
 
 
@@ -198,7 +198,7 @@ def _arranged(
 ) -> Arranged:
     if form not in FORMATS:
         raise HistoryError(f"no format {form!r}: choose from {', '.join((AUTO, *FORMATS))}")
-    if layout and form in _FIXED:
+    if layout and form in FIXED:
         flags = ", ".join(layout.flag_names())
         raise HistoryError(f"{paths[0]}: {flags}: a file of the format {form} has no named fields")
     if keyed and form in ("polysi", "dbcop"):
@@ -217,7 +217,7 @@ def _arranged(
         events = files[0] if len(files) == 1 else _joined(files)
         if len(files) > 1:
             readings["joined"] = [str(path) for path in paths]
-        _assert_named(paths[0], events, layout)
+        assert_named(paths[0], events, layout)
         seen = is_keyed(events.ops) if keyed is None else keyed
         if seen:
             return arrange(by_value(events), {**readings, "keyed": True})
@@ -242,7 +242,7 @@ def _located(paths: Sequence[str | Path]) -> Iterator[None]:
 def _read_file(path: str | Path, form: str, layout: Layout) -> Events:
     text = read_unpacked(path)
     try:
-        return _read_text(text, form, layout)
+        return read_text(text, form, layout)
     except UnclearLine as error:
         raise _with_flags(error, text, form, layout) from None
 
@@ -254,7 +254,7 @@ def _with_flags(error: UnclearLine, text: bytes, form: str, layout: Layout) -> L
     guess, further = error.guess, []
     for _ in range(_RETRIES_MAX if guess else 0):
         try:
-            _read_text(text, form, layout + guess)
+            read_text(text, form, layout + guess)
         except UnclearLine as then:
             if not then.guess or then.guess.flags() in (layout + guess).flags():
                 break
@@ -279,7 +279,7 @@ def _joined(files: Sequence[Events]) -> Events:
     )
 
 
-def _assert_named(path: str | Path, events: Events, layout: Layout) -> None:
+def assert_named(path: str | Path, events: Events, layout: Layout) -> None:
     """Raise `HistoryError` if `--field` names what no record has."""
     for ours, theirs in layout.fields:
         if events.ops and not any(f"{one}.".startswith(f"{theirs}.") for one in events.fields):
@@ -305,7 +305,7 @@ def _about_functions(history: History, message: str) -> str:
 
 def _about_keys(events: Events) -> Doubt:
     return Doubt(
-        _PAIRS,
+        PAIRS,
         "use --keyed if the pairs are [key, value], or --no-keyed if each pair is a single value",
         lambda: arrange(by_value(events)).history,
         only_invalid=True,
@@ -314,7 +314,7 @@ def _about_keys(events: Events) -> Doubt:
 
 def _about_empty(events: Events, layout: Layout) -> tuple[Doubt, ...]:
     """Say that "" may stand for no value, as in Go, where no read has another way to say so."""
-    if not events.is_foreign or not _may_be_absent(events.ops, layout):
+    if not events.is_foreign or not may_be_absent(events.ops, layout):
         return ()
 
     def without_empty() -> History:
@@ -324,10 +324,10 @@ def _about_empty(events: Events, layout: Layout) -> tuple[Doubt, ...]:
     hint = (
         'add --outcome \'""=absent\' if "" means not found, or --outcome \'""=ok\' if it is a value'
     )
-    return (Doubt(_EMPTY_READ, hint, without_empty, only_invalid=True),)
+    return (Doubt(EMPTY_READ, hint, without_empty, only_invalid=True),)
 
 
-def _may_be_absent(ops: Iterable[Op], layout: Layout) -> bool:
+def may_be_absent(ops: Iterable[Op], layout: Layout) -> bool:
     reads = (op.value for op in ops if op.type is OpType.OK and op.f in ("get", "read"))
     return not layout.meaning("get", '""') and {one for one in reads if one in (None, "")} == {""}
 
@@ -343,11 +343,11 @@ def _read_edn(text: bytes, layout: Layout) -> Events:
         records = [(plain_fields(form), line) for form, line in members]
         events = events_of(records, torn=torn, layout=layout)
     if b":error" in text:
-        _assert_ok_without_error(events, are_remarks=True)
+        assert_ok_without_error(events, are_remarks=True)
     return events
 
 
-_FIXED: Final[dict[str, Callable[[bytes], Events]]] = {
+FIXED: Final[dict[str, Callable[[bytes], Events]]] = {
     "jepsen-log": read_log,
     "polysi": read_polysi,
     "dbcop": read_dbcop,

@@ -21,10 +21,10 @@ Entries: TypeAlias = list[tuple[Op, int]]
 
 def by_time(entries: Entries) -> Entries:
     """Sort by time, and what happened at the same moment so that as much as possible overlaps."""
-    return IN_MEMORY.sort(_timed(entries))
+    return IN_MEMORY.sort(ranked_by_time(entries))
 
 
-def _timed(entries: Iterable[Entry]) -> Iterator[Ranked]:
+def ranked_by_time(entries: Iterable[Entry]) -> Iterator[Ranked]:
     """Rank entries for `by_time`."""
     latest: dict[int | str, tuple[int, int]] = {}
     now = -1

@@ -72,7 +72,7 @@ def _excuses(subject: Subject, budget: Budget, share: float) -> list[int]:
 def _are_spare(subject: Subject, numbers: Iterable[int], budget: Budget) -> bool:
     """Whether the history is linearizable without these steps."""
     assert subject.table is not None, "it is a register"
-    rest = subject.steps._without(numbers)
+    rest = subject.steps.without(numbers)
     part = budget.part(_MOVES_PER_STEP * len(rest))
     found = explore(subject.model, rest, subject.table, part)
     if isinstance(found or decide(subject.search(part, rest), part), Survived):

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 import msgspec
 
-from labrys.checkers.budget import Budget, BudgetSpent, _Overdue
+from labrys.checkers.budget import Budget, BudgetSpent, Overdue
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FOREVER, History, HistoryError
 from labrys.checkers.linearizability import kernel
@@ -15,12 +15,12 @@ from labrys.checkers.linearizability.blind import excuses
 from labrys.checkers.linearizability.decide import GaveUp, decide
 from labrys.checkers.linearizability.distinct.outcome import NotApplicable, Violation
 from labrys.checkers.linearizability.evidence import passed_over, what_is_missing
-from labrys.checkers.linearizability.explain import _unexplained, _writes_behind, alone, explained
+from labrys.checkers.linearizability.explain import alone, explained, unexplained, writes_behind
 from labrys.checkers.linearizability.headline import numbers_of, of_violation
 from labrys.checkers.linearizability.object_history import Subject, at, subjects
 from labrys.checkers.linearizability.search import Stuck, Survived
 from labrys.checkers.linearizability.subject_verdict import decide_subject
-from labrys.checkers.long.together import _stopped, hints, summed, those_that_count
+from labrys.checkers.long.together import hints, stopped, summed, those_that_count
 from labrys.checkers.models import MODELS
 from labrys.checkers.models.model import Model
 from labrys.checkers.models.own_model import GuardedModel, ModelError, guarded
@@ -81,7 +81,7 @@ class Linearizable:
             self._model_name = type(model).__name__
         self._guarded = guarded(self._model)
         self._how = {name: value for name, value in how.items() if value is not None}
-        self._all_keys = all_keys
+        self.all_keys = all_keys
         self._prepared: tuple[History, list[Subject]] | None = None
 
     @property
@@ -137,10 +137,10 @@ class Linearizable:
         marks = (mark.index for mark in history.phases.marks if mark.value == FINAL_WRITES)
         final_writes_at = next(marks, None)
         for subject in found:
-            subject._final_writes_at = final_writes_at
-        return self._check_subjects(found, evidence)
+            subject.final_writes_at = final_writes_at
+        return self.check_subjects(found, evidence)
 
-    def _check_subjects(self, found: list[Subject], evidence: Evidence) -> CheckResult:
+    def check_subjects(self, found: list[Subject], evidence: Evidence) -> CheckResult:
         # Short ones first: they are the easiest to read, and the first to end the check.
         found.sort(key=lambda subject: len(subject.operations))
         judged = self._judge_all(found, evidence)
@@ -181,7 +181,7 @@ class Linearizable:
                 if parts:
                     Budget(limits).poll()
             except BudgetSpent as spent:
-                return _stopped(self.together(parts), spent)
+                return stopped(self.together(parts), spent)
             parts.append(self.check(portion, evidence))
         return self.together(parts) if parts else self.check(History(()), evidence)
 
@@ -226,7 +226,7 @@ class Linearizable:
         results: list[Judged] = []
         for one in each:
             results.append(one)
-            if one.verdict is Verdict.INVALID and not self._all_keys:
+            if one.verdict is Verdict.INVALID and not self.all_keys:
                 break
         return results
 
@@ -240,17 +240,17 @@ def judge(subject: Subject, budget: Budget) -> Judged:
             try:
                 spare = excuses(subject, budget)
             except BudgetSpent as spent:
-                return _undecided(subject, GaveUp(spent, subject.steps.call[-1], ()))
+                return undecided(subject, GaveUp(spent, subject.steps.call[-1], ()))
             return _blind(subject, spare) if spare else Judged(Verdict.VALID)
         if isinstance(decided, GaveUp):
-            return _undecided(subject, decided)
+            return undecided(subject, decided)
         return _unless_in_doubt(subject, decided, explained(subject, decided, budget))
     if not isinstance(outcome, Violation):
         return Judged(Verdict.VALID)
     try:
         return _convicted(subject, outcome, budget)
-    except (_Overdue, MemoryError) as limit:
-        message = f"{subject.name()} is not linearizable: {outcome.message}\n{_unexplained(limit)}"
+    except (Overdue, MemoryError) as limit:
+        message = f"{subject.name()} is not linearizable: {outcome.message}\n{unexplained(limit)}"
     return Judged(
         Verdict.INVALID, Finding(message, ops=outcome.ops, key=subject.key, kind=outcome.kind)
     )
@@ -293,10 +293,10 @@ def _convicted(subject: Subject, violation: Violation, budget: Budget) -> Judged
             )
         if isinstance(decided, Stuck):
             return Judged(Verdict.INVALID, explained(subject, decided, budget, violation=violation))
-    return _contradiction(subject, violation, budget)
+    return contradiction(subject, violation, budget)
 
 
-def _contradiction(subject: Subject, violation: Violation, budget: Budget) -> Judged:
+def contradiction(subject: Subject, violation: Violation, budget: Budget) -> Judged:
     """Tell a violation by the operations that show it, without a search."""
     numbers = numbers_of(subject, violation.ops)
     head = of_violation(subject, violation)
@@ -311,7 +311,7 @@ def _contradiction(subject: Subject, violation: Violation, budget: Budget) -> Ju
                         f"{subject.name()} is not linearizable: these operations contradict each "
                         "other:",
                         *(f"  {subject.told(number)}" for number in numbers),
-                        *_writes_behind(subject, numbers, with_sources),
+                        *writes_behind(subject, numbers, with_sources),
                     ]
                 )
             ),
@@ -321,7 +321,7 @@ def _contradiction(subject: Subject, violation: Violation, budget: Budget) -> Ju
             data={
                 "key": subject.key,
                 "part": subject.part,
-                **head._data(),
+                **head.data(),
                 "core": list(violation.ops),
                 "alone": with_sources,
                 "window": [
@@ -334,7 +334,7 @@ def _contradiction(subject: Subject, violation: Violation, budget: Budget) -> Ju
     )
 
 
-def _undecided(subject: Subject, gave_up: GaveUp) -> Judged:
+def undecided(subject: Subject, gave_up: GaveUp) -> Judged:
     owed = gave_up.owed[:_NAMED_MAX]
     lines = [
         f"{subject.name()} is undecided: reached {gave_up.spent.limit} at op {gave_up.event}; "

@@ -51,8 +51,8 @@ class Subject:
         """All that were invoked, in order."""
         self.outcome = reading.model.distinct(operations)
         """What is known without a search."""
-        self._reading = reading
-        self._final_writes_at: int | None = None
+        self.reading = reading
+        self.final_writes_at: int | None = None
         """The index of the event at which the final writes of its run begin."""
 
     @property
@@ -67,7 +67,7 @@ class Subject:
         Made when somebody asks first, if `subjects` has not made them: an object with distinct
         values seldom needs them.
         """
-        return self._reading.compiler.steps(self.operations)
+        return self.reading.compiler.steps(self.operations)
 
     @cached_property
     def kept(self) -> Sequence[Operation]:
@@ -78,7 +78,7 @@ class Subject:
     @property
     def table(self) -> Registers | None:
         """What the classes do, if the object is a register."""
-        return self._reading.table()
+        return self.reading.table()
 
     @property
     def is_queue(self) -> bool:

@@ -95,7 +95,7 @@ class Steps(Sequence[Step]):
             [self.ret[n] for n in chosen],
         )
 
-    def _without(self, numbers: Iterable[int]) -> "Steps":
+    def without(self, numbers: Iterable[int]) -> "Steps":
         rest = Steps(self.classes, copy(self.of_class), copy(self.call), copy(self.ret))
         for number in sorted(numbers, reverse=True):
             del rest.of_class[number], rest.call[number], rest.ret[number]

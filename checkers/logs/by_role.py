@@ -13,7 +13,7 @@ from labrys.checkers.logs.outages import Outages
 from labrys.checkers.support.reads import reads_run
 from labrys.checkers.verdict import CheckResult
 
-_STARTS_WITHIN_MS: Final = 10_000
+STARTS_WITHIN_MS: Final = 10_000
 
 
 @reads_run
@@ -61,7 +61,7 @@ class LogsByRole(LogPatterns):
             return ""
         return f", in a class for the role {role} (see `labrys docs roles`)"
 
-    def _of_node(self, node: str) -> LogPatterns:
+    def of_node(self, node: str) -> LogPatterns:
         return self._patterns.get(self._role_of(node), self)
 
     def _by_others(self, history: History, evidence: Evidence) -> Callable[[str, Life], str | None]:
@@ -69,7 +69,7 @@ class LogsByRole(LogPatterns):
 
         def excuse(node: str, life: Life) -> str | None:
             age_ms = None if life.end is None else life.end.age_ms
-            if life.number == 1 or life.is_last or age_ms is None or age_ms > _STARTS_WITHIN_MS:
+            if life.number == 1 or life.is_last or age_ms is None or age_ms > STARTS_WITHIN_MS:
                 return None
             begin_ns, latest_ns = outages.start_of(node, life.number)
             for role in self._needs.get(self._role_of(node), ()):

@@ -1,9 +1,9 @@
 """The logs checker: a node that crashes or fails an assertion has found a bug by itself.
 
 labrys marks in the log where each process started, and how it ended if labrys did not end it
-(`checkers.logs.marks`). Such an end is a crash unless something explains it. Lines that report a crash or a
-failed assertion count as well: they may be of a child, whose end labrys does not see. A line that
-only mentions a crash does not (`checkers.logs.lives`).
+(`checkers.logs.marks`). Such an end is a crash unless something explains it. Lines that report a
+crash or a failed assertion count as well: they may be of a child, whose end labrys does not see. A
+line that only mentions a crash does not (`checkers.logs.lives`).
 
 A stack trace alone is no crash: servers write one for each client that hung up. Those that a
 process survived are counted and shown. In a log without marks nobody can tell, and all count.
@@ -76,24 +76,24 @@ class LogPatterns:
         leaves on purpose with one of `harmless_exit_codes`, or soon after a line that one of
         `harmless_exit_logs` matches.
         """
-        self._reader = LogReader(crashes, harmless, mask)
+        self.reader = LogReader(crashes, harmless, mask)
         self._must_survive = must_survive_bad_disks
         self._exit_codes = frozenset(harmless_exit_codes)
         self._exit_logs = searches(harmless_exit_logs, mask)
 
     def check(self, history: History, evidence: Evidence) -> CheckResult:
         """Search the logs of `evidence`."""
-        started_at = evidence._started_at
+        started_at = evidence.started_at
         tally = Tally(started_at)
         has_served = bool(history.operations)
         by_others = self._by_others(history, evidence)
         for node, lines in evidence.logs.items():
             excuses, output = Excuses(evidence.faults, node), DatedLog(OUTPUT, lines, started_at)
             is_marked = any(without_time(line).startswith(STARTED) for line in lines)
-            own, files = self._of_node(node), evidence._log_files.get(node, {})
+            own, files = self.of_node(node), evidence.log_files.get(node, {})
             in_files = own._lives_in_files(files)
             endings: dict[int, _Ending] = {}
-            for life in own._reader.lives(lines, is_marked=is_marked):
+            for life in own.reader.lives(lines, is_marked=is_marked):
                 beside = [
                     its for _, its in in_files if its.start_line and its.number == life.number
                 ]
@@ -130,7 +130,7 @@ class LogPatterns:
             for path, report in reports:
                 if report.entry.text.strip() not in repeated:
                     tally.add_from_file(node, path, report, self._where_to_set(node))
-        for service, lines in evidence._service_logs.items():
+        for service, lines in evidence.service_logs.items():
             tally.add_service(service, lines)
         return tally.result()
 
@@ -139,7 +139,7 @@ class LogPatterns:
         return [
             (path, life)
             for path, lines in files.items()
-            for life in self._reader.lives(lines, is_marked=True)
+            for life in self.reader.lives(lines, is_marked=True)
         ]
 
     def _unexcused(
@@ -162,7 +162,7 @@ class LogPatterns:
                 end = ending.end if report in life.last_lines else None
                 yield InFile(report, end, self._unconfirmed(life, excuses, [written], None))
 
-    def _of_node(self, node: str) -> "LogPatterns":
+    def of_node(self, node: str) -> "LogPatterns":
         return self
 
     def _where_to_set(self, node: str) -> str:
@@ -209,9 +209,9 @@ class LogPatterns:
         last_lines = [one for log in (life, *in_files) for one in log.last_lines]
         if any(search(one.text) for search in self._exit_logs for one in last_lines):
             return "its log says that it exited on purpose"
-        if life.fatal is not None and self._reader.is_harmless(life.fatal):
+        if life.fatal is not None and self.reader.is_harmless(life.fatal):
             return "its last error is declared harmless in the system's class"
         is_leaving = f"{OWN_FAULT}:membership" in end.during and not life.reports
-        if is_leaving and any(map(self._reader.is_harmless, life.last_lines)):
+        if is_leaving and any(map(self.reader.is_harmless, life.last_lines)):
             return "it was being removed, and its last words are declared harmless"
         return None

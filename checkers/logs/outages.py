@@ -45,7 +45,7 @@ class Outages:
     """The outages of one run. Nothing is read until it is needed."""
 
     def __init__(self, history: History, evidence: Evidence, role_of: Callable[[str], str]) -> None:
-        self._operations = evidence._operations or (lambda: history.operations)
+        self._operations = evidence.operations or (lambda: history.operations)
         self._evidence = evidence
         self._role_of = role_of
         self._marks: dict[str, _Marks] = {}
@@ -124,7 +124,7 @@ class Outages:
             for line in self._evidence.logs[node]:
                 text = without_time(line)
                 if text.startswith(STARTED):
-                    marks.starts_ns.append(simulated_time_ns(line, self._evidence._started_at))
+                    marks.starts_ns.append(simulated_time_ns(line, self._evidence.started_at))
                 elif text.startswith(ENDED) and marks.starts_ns:
                     marks.ages_ms[len(marks.starts_ns)] = read_end(text).age_ms or 0
         return self._marks[node]

@@ -25,7 +25,7 @@ from labrys.checkers.wording import shortened
 _ALWAYS_BUGS: Final = (SIGSEGV, SIGBUS, SIGFPE)
 """No wrong setting and no missing peer is a reason to end so."""
 STOPS: Final = (SIGKILL, SIGTERM, SIGINT)
-_AFTER_UNKNOWN_CALLS: Final = "crashed_after_unknown_calls"
+AFTER_UNKNOWN_CALLS: Final = "crashed_after_unknown_calls"
 _LINE_CHARS_MAX: Final = 300
 _TOLD_PER_NODE_MAX: Final = 10
 _ERROR_LINES_MAX: Final = 20
@@ -198,7 +198,7 @@ class Tally:
         if self._on_bad_disks:
             data["crashed_on_bad_disks"] = [*self._on_bad_disks]
         if self._after_unknown_calls:
-            data[_AFTER_UNKNOWN_CALLS] = [*self._after_unknown_calls]
+            data[AFTER_UNKNOWN_CALLS] = [*self._after_unknown_calls]
         if self._services:
             data["failed_services"] = self._services
         if self._mentions:

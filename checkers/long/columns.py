@@ -17,7 +17,7 @@ from typing import Any, Final, Literal, TypeAlias
 import msgspec
 
 from labrys.checkers.budget import Budget, BudgetSpent
-from labrys.checkers.formats.event_lines import EventFile, _decoded
+from labrys.checkers.formats.event_lines import EventFile, decoded
 from labrys.checkers.formats.streaming.validation import as_happened
 from labrys.checkers.history import FOREVER, HistoryError, Operation
 from labrys.checkers.linearizability.blind import excuses
@@ -102,14 +102,14 @@ class Columns:
         """Take the next events. Raises Unfit if the history has to be looked at as a whole."""
         self._add(list(map(_as_event, ops)))
 
-    def _read(self, file: EventFile, *, any_values: bool = False) -> None:
+    def read(self, file: EventFile, *, any_values: bool = False) -> None:
         """Take a whole file, and unless told so only one whose values repeat. Raises Unfit."""
         self._takes_any_values = any_values
-        for lines in file._event_pieces():
+        for lines in file.event_pieces():
             try:
                 events = _decode(lines)
             except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-                events = list(map(_as_event, _decoded(lines)))
+                events = list(map(_as_event, decoded(lines)))
             self._add(events)
         self.end()
 
@@ -256,14 +256,14 @@ class Columns:
         except BudgetSpent:
             return False
 
-    def _count(self, key: str | None) -> int:
+    def count(self, key: str | None) -> int:
         """Return how many operations a register has."""
         return (len(self._latest[key]) + len(self._packed.get(key, ()))) // 3
 
     def _running(self) -> dict[int, _Open]:
         return {process: one for process, one in self._open.items() if one is not _IDLE}
 
-    def _unended(self) -> set[int]:
+    def unended(self) -> set[int]:
         """Return the invocations that have no completion."""
         return {begun.index for begun, _, _ in self._running().values()}
 

@@ -37,35 +37,35 @@ class Events:
     def __iter__(self) -> Iterator[Op]:
         return iter(self._ops)
 
-    def _batches(
+    def batches(
         self, is_wanted: Callable[[bytes], bool] = bool, *, start: int = 0
     ) -> Iterator[Sequence[Op]]:
         """Yield the events. Pieces of text that are not wanted may be left out, and so may events
         before the index `start`. Raises HistoryError."""
         yield self._ops
 
-    def _since(self, start: int) -> Iterator[Op]:
-        return (op for op in chain.from_iterable(self._batches(start=start)) if op.index >= start)
+    def since(self, start: int) -> Iterator[Op]:
+        return (op for op in chain.from_iterable(self.batches(start=start)) if op.index >= start)
 
-    def _recent(self, time_ns: int) -> Sequence[Op]:
+    def recent(self, time_ns: int) -> Sequence[Op]:
         """Return at least the events from this time on."""
         return self._ops
 
-    def _since_phase(self, name: str) -> Iterable[Op]:
+    def since_phase(self, name: str) -> Iterable[Op]:
         start = next((mark.index for mark in self.phases.marks if mark.value == name), FOREVER)
-        return self._since(start)
+        return self.since(start)
 
-    def _of_phase(self, name: str) -> Iterator[Operation]:
-        begun_since = operations_of(self._since_phase(name), forgive=lambda: None)
+    def of_phase(self, name: str) -> Iterator[Operation]:
+        begun_since = operations_of(self.since_phase(name), forgive=lambda: None)
         return (one for one in begun_since if self.phases.of(one.call) == name)
 
     def operations(self) -> Iterator[Operation]:
         """Yield the clients' operations in order of invocation. Raises HistoryError."""
-        return operations_of(chain.from_iterable(self._batches()))
+        return operations_of(chain.from_iterable(self.batches()))
 
     def outline(self) -> Sequence[Op]:
         """Return the events of the nemesis, and enough others to tell when the clients stopped."""
-        return search.outline(self._batches)
+        return search.outline(self.batches)
 
     def in_portions(self) -> Iterator[History]:
         """Yield all operations of some keys at a time."""
@@ -77,13 +77,13 @@ class Events:
 
     def named(self, indices: Collection[int]) -> History:
         """Return the operations with these events alone."""
-        found = search.with_partners(self._batches, indices)
+        found = search.with_partners(self.batches, indices)
         return History((op for op in found if op.is_client), monotonic=False)
 
     def named_in_phases(self, indices: Collection[int]) -> History:
         """Return the same, with the marks of the phases and the named events of the nemesis."""
         ops = {op.index: op for op in self.phases.marks}
-        ops |= {op.index: op for op in search.with_partners(self._batches, indices)}
+        ops |= {op.index: op for op in search.with_partners(self.batches, indices)}
         return History((ops[index] for index in sorted(ops)), monotonic=False)
 
     def during(self, since_ns: int, until_ns: int, indices: Collection[int]) -> History:

@@ -12,7 +12,7 @@ from typing import Final
 
 import msgspec
 
-from labrys.checkers.formats.event_lines import EventFile, _decode
+from labrys.checkers.formats.event_lines import EventFile, decode_lines
 from labrys.checkers.formats.json_events import decode_event
 from labrys.checkers.formats.packed import stored_path, text_size
 from labrys.checkers.formats.streaming.spool import Spool, scratch_file
@@ -77,14 +77,14 @@ class LongHistory(Events):
 
     def __iter__(self) -> Iterator[Op]:
         """Yield the events. Raises HistoryError for a line that is none."""
-        return chain.from_iterable(self._batches(decode=OpDecoder().decode_lines))
+        return chain.from_iterable(self.batches(decode=OpDecoder().decode_lines))
 
-    def _batches(
+    def batches(
         self,
         is_wanted: Callable[[bytes], bool] = bool,
         *,
         start: int = 0,
-        decode: Callable[[bytes], list[Op]] = _decode,
+        decode: Callable[[bytes], list[Op]] = decode_lines,
     ) -> Iterator[list[Op]]:
         _, _, number, offset = max(each for each in self._places if each.first <= max(start, 0))
         for lines in self.file.pieces(offset):
@@ -95,16 +95,16 @@ class LongHistory(Events):
             yield ops
             number += lines.count(b"\n")
 
-    def _recent(self, time_ns: int) -> Sequence[Op]:
-        return [*self._since(self._index_before(time_ns))]
+    def recent(self, time_ns: int) -> Sequence[Op]:
+        return [*self.since(self.index_before(time_ns))]
 
-    def _index_before(self, time_ns: int) -> int:
+    def index_before(self, time_ns: int) -> int:
         """Return the index of an event that came shortly before this time."""
         return max((each.first for each in self._places if each.time_ns < time_ns), default=0)
 
     def during(self, since_ns: int, until_ns: int, indices: Collection[int]) -> History:
         """See `Events`."""
-        ops = takewhile(lambda op: op.time <= until_ns, self._since(self._index_before(since_ns)))
+        ops = takewhile(lambda op: op.time <= until_ns, self.since(self.index_before(since_ns)))
         return self.named_in_phases({*indices, *(op.index for op in ops)})
 
     def outline(self) -> Sequence[Op]:
@@ -130,18 +130,18 @@ class LongHistory(Events):
 
         Raises HistoryError, and Unfit if one key alone has too many.
         """
-        with self._divided(self, has_calls=with_calls) as each:
+        with self.divided(self, has_calls=with_calls) as each:
             yield from each
 
-    def _portions_of(self, keys: Collection[str | None], share: float) -> Iterator[History]:
+    def portions_of(self, keys: Collection[str | None], share: float) -> Iterator[History]:
         """Yield the same, but for some keys, which have this share of all events."""
         if any(op.index < 0 for op in islice(self, 1)):
             raise Unfit("its events have no indices")
-        with self._divided(search.of_keys(self._batches, keys), share) as each:
+        with self.divided(search.of_keys(self.batches, keys), share) as each:
             yield from each
 
     @contextmanager
-    def _divided(
+    def divided(
         self, ops: Iterable[Op], share: float = 1, *, has_calls: bool = True
     ) -> Iterator[Portions]:
         ops, size = numbered(ops), self.memory_bytes

@@ -171,7 +171,7 @@ class LiveRegister:
         """The open read of a process says nothing."""
         del self._open[process]
 
-    def _refused(self, process: int, at: int, found: Any) -> None:
+    def refused(self, process: int, at: int, found: Any) -> None:
         """The open operation of a process had no effect, but read a value. Raises Violated."""
         call = self._open[process][0]
         self.failed(process)
@@ -300,9 +300,9 @@ class LiveRegister:
         assert self.is_quiet, "an operation is open"
         self.sweep()
         states = tuple(chain.values[-1].value for chain in self._chains)
-        self._discard()
+        self.discard()
         return Rest(states, tuple(self._late_writes), tuple(self._late_cas.items()))
 
-    def _discard(self) -> None:
+    def discard(self) -> None:
         for value in self._values.values():
             value.forget()

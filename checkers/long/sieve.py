@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from labrys.checkers.history import FOREVER, Operation
 from labrys.checkers.long.register import LiveRegister, Unfit, Violated
-from labrys.checkers.long.stream import Stream, _plain
+from labrys.checkers.long.stream import Stream, plain
 from labrys.checkers.op import Op
 from labrys.checkers.responses import registers
 from labrys.checkers.responses.calls import MISMATCH
@@ -41,21 +41,21 @@ def sift(ops: Iterable[Op], stream: Stream, *, with_refusals: bool) -> Sifted:
             found = call.value
             is_mismatch = call.outcome == MISMATCH
             if found not in (None, call.arguments[1]) if is_mismatch else found is None:
-                register._refused(process, at, _plain(found))
+                register.refused(process, at, plain(found))
                 return
             refusing.add(failed.key)
         register.failed(process)
 
     if with_refusals:
-        stream._see_failure = see_failure
-    see, suspects = stream.see, stream._ignored
+        stream.see_failure = see_failure
+    see, suspects = stream.see, stream.ignored
     for op in ops:
         try:
             see(op)
         except (Violated, Unfit):
             if op.index >= FOREVER or (op.f == "cas" and not _is_pair(op.value)):
                 raise Unfit(f"op {op.index} is malformed") from None
-            stream._ignore_key()
+            stream.ignore_key()
     if not stream.observed or len(suspects) == stream.keys:
         raise Unfit("no register is proven")
     return Sifted(suspects, refusing | suspects, stream.keys, stream.operations, refusals)

@@ -51,8 +51,8 @@ class Stream:
         self._resting: dict[str | None, Rest] = {}
         self._resting_max = resting_max
         self._shelf = Shelf()
-        self._ignored: set[str | None] = set()
-        self._see_failure: Callable[[LiveRegister, int, int, Operation], None] | None = None
+        self.ignored: set[str | None] = set()
+        self.see_failure: Callable[[LiveRegister, int, int, Operation], None] | None = None
         """Is called instead of `LiveRegister.failed`, with the process and the index."""
         self._open: dict[int, Op] = {}
         self._until_tidy = _TIDY_EVERY
@@ -68,7 +68,7 @@ class Stream:
     @property
     def keys(self) -> int:
         """The number of registers."""
-        return len(self._registers) + len(self._resting) + self._shelf.count + len(self._ignored)
+        return len(self._registers) + len(self._resting) + self._shelf.count + len(self.ignored)
 
     def see(self, op: Op) -> None:
         """Judge one more event.
@@ -105,11 +105,11 @@ class Stream:
             case "read":
                 register.read(process, at)
             case "write" if op.value is not None:
-                register.write(process, at, _plain(op.value))
+                register.write(process, at, plain(op.value))
             case "delete":
                 register.write(process, at, as_key(None))
             case "cas" if isinstance(op.value, list) and len(op.value) == 2:
-                register.write(process, at, _plain(op.value[1]), _plain(op.value[0]))
+                register.write(process, at, plain(op.value[1]), plain(op.value[0]))
             case _:
                 raise Unfit(f"op {at} is not a read, write or cas of a known value")
 
@@ -124,14 +124,14 @@ class Stream:
         if op.type is not _OK:
             if op.type is _INFO:
                 register.crashed(process)
-            elif self._see_failure is None:
+            elif self.see_failure is None:
                 register.failed(process)
             else:
-                self._see_failure(register, process, at, Operation(invoke, op))
+                self.see_failure(register, process, at, Operation(invoke, op))
         elif f == "read" and op.value is None and self._nil_any:
             register.dropped(process)
         elif f == "read":
-            register.succeeded(process, at, _plain(op.value))
+            register.succeeded(process, at, plain(op.value))
             self.observed += 1
         elif f == "delete" and op.value is False:
             raise Unfit(f"op {at} ended ok with false")
@@ -142,17 +142,17 @@ class Stream:
             self.observed += f == "cas"
 
     def _wake(self, key: str | None, at: int) -> LiveRegister:
-        if key in self._ignored:
+        if key in self.ignored:
             return _IGNORED
         rest = self._resting.pop(key, None) or self._shelf.take(key) or self._start
         register = self._registers[key] = LiveRegister(rest, at - 1)
         return register
 
-    def _ignore_key(self) -> None:
+    def ignore_key(self) -> None:
         """Stop judging the key of the last event, which has raised an error."""
-        if self.key not in self._ignored:
-            self._registers.pop(self.key)._discard()
-            self._ignored.add(self.key)
+        if self.key not in self.ignored:
+            self._registers.pop(self.key).discard()
+            self.ignored.add(self.key)
 
     def tidy(self) -> None:
         """Keep only the values of registers that are not in use."""
@@ -202,13 +202,13 @@ class _Ignored(LiveRegister):
     def _accept(self, *arguments: Any, **named: Any) -> None:
         pass
 
-    read = write = succeeded = failed = crashed = dropped = _refused = _accept
+    read = write = succeeded = failed = crashed = dropped = refused = _accept
 
 
 _IGNORED: Final = _Ignored(Rest((), (), ()))
 
 
-def _plain(value: Any) -> Any:
+def plain(value: Any) -> Any:
     """Return a value as it is compared. A list may be a key with its value, or a version."""
     if type(value) is int:
         return value

@@ -20,7 +20,7 @@ def those_that_count(parts: Sequence[CheckResult]) -> Sequence[CheckResult]:
     return [part for part in seen if part.verdict is verdict] or parts
 
 
-def _stopped(so_far: CheckResult, spent: BudgetSpent) -> CheckResult:
+def stopped(so_far: CheckResult, spent: BudgetSpent) -> CheckResult:
     """Return the answer of a check that reached a limit before its last part."""
     if so_far.verdict in (Verdict.VALID, Verdict.UNKNOWN):
         return at_limit(spent)

@@ -71,16 +71,16 @@ class Mixed(Model):
         assert isinstance(state, frozenset), f"no state of a store: {state}"
         held = dict(state)
         code, value = self._outcome(held, action)
-        if not self._agrees(action.result, code, value):
+        if not self.agrees(action.result, code, value):
             return Illegal(f'the result would be {{"{code}":{value}}}')
         return frozenset(held.items())
 
     def _outcome(self, held: _Held, action: Action) -> _Outcome:
         """Apply an action to the values, and return how it ends."""
         assert isinstance(action.arg, str), f"no call: {action.arg}"
-        return _DO[action.f.removeprefix(_REFUSED)](held, *_parts(action.arg))
+        return DO[action.f.removeprefix(_REFUSED)](held, *_parts(action.arg))
 
-    def _agrees(self, response: Hashable, code: str, value: str) -> bool:
+    def agrees(self, response: Hashable, code: str, value: str) -> bool:
         """Return whether the recorded response is the one that a correct store gives."""
         return response is None or response == f'{{"{code}":{value}}}'
 
@@ -187,7 +187,7 @@ def _txn(held: _Held, *micros: tuple[str, str, str, str]) -> _Outcome:
     return "ok", f"[{','.join(results)}]"
 
 
-_DO: Final[dict[str, Callable[..., _Outcome]]] = {
+DO: Final[dict[str, Callable[..., _Outcome]]] = {
     "read": _read, "write": _write, "delete": _delete, "cas": _cas, "append": _append, "add": _add,
     "txn": _txn,
 }  # fmt: skip
@@ -219,11 +219,11 @@ def _is_call(f: str, argument: Any) -> bool:
 
 @lru_cache(maxsize=1 << 16)
 def _parts(call: str) -> tuple[Any, ...]:
-    return _parts_of(msgspec.json.decode(call))
+    return parts_of(msgspec.json.decode(call))
 
 
-def _parts_of(arguments: list[Any]) -> tuple[Any, ...]:
-    """Return the arguments of an operation as `_DO` takes them."""
+def parts_of(arguments: list[Any]) -> tuple[Any, ...]:
+    """Return the arguments of an operation as `DO` takes them."""
     if isinstance(key := arguments[0], str):
         return key, *map(json_text, arguments[1:])
     return tuple(

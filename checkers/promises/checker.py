@@ -14,7 +14,7 @@ import msgspec
 from labrys.checkers.budget import Budget
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FOREVER, History, Operation, Phases
-from labrys.checkers.linearizability.checker import Judged, Linearizable, _undecided
+from labrys.checkers.linearizability.checker import Judged, Linearizable, undecided
 from labrys.checkers.linearizability.decide import GaveUp, decide
 from labrys.checkers.linearizability.explain import explained
 from labrys.checkers.linearizability.object_history import Subject
@@ -55,7 +55,7 @@ class ModelChecker(Linearizable):
 
     def check_portions(self, portions: Iterable[History], evidence: Evidence) -> CheckResult:
         """See `Linearizable`. What speaks against the model is taken from all portions."""
-        if (operations := evidence._operations) is None:
+        if (operations := evidence.operations) is None:
             return super().check_portions(portions, evidence)
         parts: list[CheckResult] = []
         for portion in portions:
@@ -86,7 +86,7 @@ class ModelChecker(Linearizable):
             return Judged(Verdict.VALID)
         if isinstance(decided, GaveUp):
             hint = "send fewer calls to each object: lower ops_per_key, or add a `key` parameter"
-            return msgspec.structs.replace(_undecided(subject, decided), hint=hint)
+            return msgspec.structs.replace(undecided(subject, decided), hint=hint)
         if self._shares_id(subject):  # the promises checker reports that, which is the cause
             return Judged(
                 Verdict.UNKNOWN,
@@ -133,7 +133,7 @@ class ModelChecker(Linearizable):
         ignored = subject.kept[number]
         unanswered = Operation(ignored.invoke, None)
         operations = [unanswered if each is ignored else each for each in subject.operations]
-        changed = Subject(subject._reading, operations, subject.key)
+        changed = Subject(subject.reading, operations, subject.key)
         decided = self._decided(changed, budget.part(_SUSPECT_MOVES))
         if isinstance(decided, Survived):
             return FOREVER

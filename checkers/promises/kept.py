@@ -30,7 +30,7 @@ from labrys.checkers.promises.promise import (
     with_object,
 )
 from labrys.checkers.proof import ended as fact
-from labrys.checkers.run.errors import _example, _message, error_code
+from labrys.checkers.run.errors import error_code, error_message, example
 from labrys.checkers.run.measure import Measure, Measuring
 from labrys.checkers.support.shelf import Shelf
 from labrys.checkers.text import counted, json_text
@@ -268,7 +268,7 @@ class _Kept:
             end = ended(operation)
             yield (
                 f"{with_object(operation)} kept failing after the recovery, with the error "
-                f"{error_code(end)}{_example(end)}",
+                f"{error_code(end)}{example(end)}",
                 _WHOLE_RESPONSE
                 if isinstance(operation.invoke.value.get(KEY), dict)
                 else _UNDECLARED,
@@ -319,5 +319,5 @@ def _ending(operation: Operation) -> str:
         return "got no response"
     if error_code(end) != NOT_YET:
         return f"was refused with {error_code(end)}"
-    where, _, words = _message(end).partition(": ")
+    where, _, words = error_message(end).partition(": ")
     return f"failed `{words.partition(chr(10))[0]}` ({where})"

@@ -18,7 +18,7 @@ import msgspec
 
 from labrys.checkers.history import RETURNED, HistoryError, Operation
 from labrys.checkers.op import Op, OpType
-from labrys.checkers.run.errors import FAILED_ASSERT, _is_answer, error_code
+from labrys.checkers.run.errors import FAILED_ASSERT, error_code, is_answer
 from labrys.checkers.wording import key_name, place
 
 KEY: Final = "key"
@@ -131,7 +131,7 @@ class Promise(msgspec.Struct, frozen=True):
         if end is None or end.type is not OpType.FAIL:
             return None
         code = error_code(end)
-        return code if _is_answer(end) and code not in self.transient and code != NOT_YET else None
+        return code if is_answer(end) and code not in self.transient and code != NOT_YET else None
 
     def is_answer(self, end: Op | None) -> bool:
         """Whether the service has looked at the object, whatever it found."""

@@ -48,7 +48,7 @@ class Responses(Supplement):
         """Check the recorded calls. With `of_registers`, each operation is one call on a register
         that starts with `initial`, and only the refusals are left to check."""
         self.of_registers = of_registers
-        self._initial = initial
+        self.initial = initial
 
     def for_file(self, initial: Any) -> "Responses | None":
         """See `Supplement`. A file has no calls, but it has the refusals of registers."""
@@ -93,17 +93,17 @@ class Responses(Supplement):
             if registers.is_refusal(operation) and (call := registers.call_of(operation))
         }
         report.count += len(refusals)
-        if not refusals or registers.are_surely_possible(operations, refusals, self._initial):
+        if not refusals or registers.are_surely_possible(operations, refusals, self.initial):
             return []
         return [Made(call, one) for one in operations if (call := registers.call_of(one))]
 
     def _search(self, made: Sequence[Made], budget: Budget, report: "_Report") -> None:
         keys = {key for one in made for key in keys_of(one.call)}
-        if len(keys) == 1 and self._initial is None and increments.are_increments(made):
+        if len(keys) == 1 and self.initial is None and increments.are_increments(made):
             if impossible := increments.impossible_sum(made):
                 report.convict(impossible)
             return
-        initial = {} if self._initial is None else dict.fromkeys(keys, self._initial)
+        initial = {} if self.initial is None else dict.fromkeys(keys, self.initial)
         store = Store(initial, has_one_key=len(keys) == 1)
         if has_likely_order(store, made):
             return

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any, Final, NamedTuple
 
 from labrys.checkers.history import FOREVER
-from labrys.checkers.models.mixed import _DO, _parts_of
+from labrys.checkers.models.mixed import DO, parts_of
 from labrys.checkers.responses.calls import UNKNOWN
 from labrys.checkers.responses.search import Made
 from labrys.checkers.responses.store import Store
@@ -58,7 +58,7 @@ class _Orders:
                 continue
             f, response = action
             is_txn, end = call.method == "txn", operation.completion
-            arguments = _parts_of(call.arguments[0] if is_txn else call.arguments)
+            arguments = parts_of(call.arguments[0] if is_txn else call.arguments)
             appends_to = arguments[:1] if call.method == "append" else ()
             if is_txn:
                 appends_to = tuple(micro[1] for micro in arguments if micro[0] == "append")
@@ -71,7 +71,7 @@ class _Orders:
             until = FOREVER if end is None or call.outcome == UNKNOWN else end.index
             number = len(self._steps)
             self._steps.append(
-                _Step(until, number, operation.call, _DO[f], arguments, response, appends_to)
+                _Step(until, number, operation.call, DO[f], arguments, response, appends_to)
             )
         self._seen = {key: sorted(texts) for key, texts in seen.items()}
 
@@ -107,7 +107,7 @@ class _Orders:
             if step.end == last_end != FOREVER:  # The calls of one operation stay in order.
                 continue
             last_end, now = step.end, dict(held)
-            if not self._store._agrees(step.response, *step.do(now, *step.arguments)):
+            if not self._store.agrees(step.response, *step.do(now, *step.arguments)):
                 continue
             if now != held:
                 changes.append((position, now))

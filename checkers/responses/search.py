@@ -111,7 +111,7 @@ class CallSearch:
         ]
         if stuck.step not in refusals:
             for number in reversed(refusals[-_SUSPECTS_MAX:]):
-                outcome = self._decided(steps._without([number]))
+                outcome = self._decided(steps.without([number]))
                 if isinstance(outcome, Survived) or (
                     isinstance(outcome, Stuck) and outcome.event > stuck.event
                 ):

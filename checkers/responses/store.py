@@ -43,8 +43,8 @@ class Store(Mixed):
         # Some clients return silently from the delete of a missing key.
         return f, json_text({OK: None}) if f in ("cas", "append") else None
 
-    def _agrees(self, response: Hashable, code: str, value: str) -> bool:
-        if super()._agrees(response, code, value):
+    def agrees(self, response: Hashable, code: str, value: str) -> bool:
+        if super().agrees(response, code, value):
             return True
         # Many stores do not tell a missing key from one with another value.
         claimed = MISMATCH if code == NOT_FOUND else code

@@ -9,9 +9,9 @@ import msgspec
 from labrys.checkers import kinds
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultStage
-from labrys.checkers.history import _OK, FINAL, HEAL, MAIN, Operation, Phases
+from labrys.checkers.history import FINAL, HEAL, MAIN, OK, Operation, Phases
 from labrys.checkers.promises.promise import NOT_YET
-from labrys.checkers.run.errors import _example, error_code, was_answered
+from labrys.checkers.run.errors import error_code, example, was_answered
 from labrys.checkers.run.facts.service import Service, service_in_words
 from labrys.checkers.run.facts.timeline import Traffic
 from labrys.checkers.run.measure import Measure, Measuring
@@ -36,10 +36,10 @@ class Availability(Measuring):
     name = "availability"
     _traffic = Traffic()
 
-    def __init__(self, least: float = 0.0, *, _traffic: Traffic = _traffic) -> None:
+    def __init__(self, least: float = 0.0, *, traffic: Traffic = _traffic) -> None:
         """`least` is the fraction of the operations of the main phase that need an answer."""
         self._least = least
-        self._traffic = _traffic
+        self._traffic = traffic
 
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
         """Measure the clients' operations against the heal that the ledger tells of."""
@@ -160,7 +160,7 @@ class _Demand:
         )
         finding = Finding(
             f"Unavailable: {short}; the first unanswered one is the "
-            f"{first.f}{on_node(first)}{began_at(first)} ({error_code(end)}{_example(end)}).",
+            f"{first.f}{on_node(first)}{began_at(first)} ({error_code(end)}{example(end)}).",
             ops=(first.call,),
             key=first.key,
             moment=end.index,
@@ -197,7 +197,7 @@ class _Availability:
         if phase == MAIN:
             if completion is not None and completion.error and error_code(completion) == NOT_YET:
                 return  # The service has answered, and a condition need not hold yet.
-            is_ok = completion is not None and completion.type is _OK
+            is_ok = completion is not None and completion.type is OK
             answers = self._nodes[invoke.node]
             answers.ops += 1
             if is_ok:

@@ -6,12 +6,12 @@ from typing import Any, Final
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import REFUSED, FaultEvent, FaultStage
 from labrys.checkers.history import History
-from labrys.checkers.run.errors import _is_mistake
+from labrys.checkers.run.errors import is_mistake
 from labrys.checkers.support.reads import reads_run
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 
 _OF_LEADER: Final = frozenset({"leader", "minority-with-leader", "minority-without-leader"})
-_GUESSED: Final = "fastest acknowledgements"
+GUESSED: Final = "fastest acknowledgements"
 """The `leader_by` of a plan whose leader is only a guess."""
 _MISSED_MAX: Final = 3
 """If so many faults found no leader, and none ever did, the system does not name its leaders."""
@@ -92,10 +92,10 @@ class _Aims:
         aimed = [event for event in faults if str(event.plan.get("targets")) in _OF_LEADER]
         self.missed = {event.id: event for event in aimed if event.plan.get("no_leader")}
         hit = [event for event in aimed if event.id not in self.missed]
-        self.guessed = sum(event.plan.get("leader_by") == _GUESSED for event in hit)
+        self.guessed = sum(event.plan.get("leader_by") == GUESSED for event in hit)
         self._is_observed = any("leader_by" in event.plan for event in aimed)
         raised = [event.plan["raised"] for event in faults if "raised" in event.plan]
-        mistakes = [text for name, text in raised if _is_mistake(name)]
+        mistakes = [text for name, text in raised if is_mistake(name)]
         self._error = next(iter(mistakes or [text for _, text in raised]), None)
         is_chance = len(self.missed) < _MISSED_MAX and not mistakes
         self.is_blind = 0 < len(self.missed) == len(aimed) and not is_chance

@@ -9,7 +9,7 @@ import msgspec
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
-from labrys.checkers.history import _OK, MAIN, Operation, Phases
+from labrys.checkers.history import MAIN, OK, Operation, Phases
 from labrys.checkers.logs.skim import batches
 from labrys.checkers.op import Op
 from labrys.checkers.run.errors import was_answered
@@ -107,7 +107,7 @@ class _Exercised:
             assert self._survivors is not None, "registers are measured"
             if self._survivors.is_unwritten(invoke.key):
                 self._untried.remove(_CAS_ON_MISSING)
-        if end is None or end.type is not _OK:
+        if end is None or end.type is not OK:
             return
         self._unsuccessful.discard(invoke.f)
         if invoke.value is not None and (size := _size_bytes(invoke.value)) > self._largest_bytes:
@@ -172,7 +172,7 @@ class _Exercised:
 
 def _has_spared_leader(evidence: Evidence) -> bool:
     """Whether the test has partitions and the system has a leader, which none of them cut off."""
-    faults, leaders = evidence.faults, evidence._leaders
+    faults, leaders = evidence.faults, evidence.leaders
     has_leader = bool(leaders) or any(event.plan.get("no_leader") for event in faults)
     if not has_leader or "partition" not in evidence.planned_faults:
         return False

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent
-from labrys.checkers.history import _OK, MAIN, Operation, Phases
+from labrys.checkers.history import MAIN, OK, Operation, Phases
 from labrys.checkers.op import OpType
 from labrys.checkers.run.facts.calm import FaultPeriods
 from labrys.checkers.run.facts.latencies import Latencies
@@ -37,8 +37,8 @@ class Perf(Measuring):
     _can_convict = False
     _timeout_s = math.inf
 
-    def __init__(self, *, _timeout_s: float = _timeout_s) -> None:
-        self._timeout_s = _timeout_s
+    def __init__(self, *, timeout_s: float = _timeout_s) -> None:
+        self._timeout_s = timeout_s
 
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
         """Measure how long the clients' operations took."""
@@ -99,7 +99,7 @@ class _Slowdown:
 class _Latencies:
     def __init__(self, evidence: Evidence, timeout_s: float) -> None:
         self._slowdown = _Slowdown(evidence.faults)
-        self._calm = Latencies(evidence.faults, evidence._standstills, timeout_s)
+        self._calm = Latencies(evidence.faults, evidence.standstills, timeout_s)
         self._timed_out: dict[str, Sample] = defaultdict(Sample)
         self._waited: dict[str, Sample] = defaultdict(Sample)
         """Both are by function, outside faults. This has the successes, if a fault excuses any."""
@@ -112,7 +112,7 @@ class _Latencies:
         completion, began = operation.completion, operation.invoke.time
         if completion is None or began < 0:
             return
-        took_ns, is_ok = completion.time - began, completion.type is _OK
+        took_ns, is_ok = completion.time - began, completion.type is OK
         if is_ok:
             self._slowdown.see(operation, took_ns)
         if phase != MAIN:
@@ -168,9 +168,9 @@ class _Latencies:
 
     def _with_timeouts(self, f: str) -> dict[str, float]:
         """A server may give up sooner than its slow successes end, which must lower no figure."""
-        all_successes, timed_out = self._took[f].get(_OK, Sample()), self._timed_out[f]
+        all_successes, timed_out = self._took[f].get(OK, Sample()), self._timed_out[f]
         succeeded = self._waited[f] if self._calm.excuses_some else all_successes
-        both, least = Sample._of_all([succeeded, timed_out]), _in_ms(succeeded)
+        both, least = Sample.of_all([succeeded, timed_out]), _in_ms(succeeded)
         times = {name: max(time_ms, least.get(name, 0)) for name, time_ms in _in_ms(both).items()}
         return {"count": both.count, "timeouts": timed_out.count, **times}
 

@@ -40,7 +40,7 @@ class Sample:
         self.count = 0
 
     @classmethod
-    def _of_all(cls, samples: Iterable["Sample"]) -> "Sample":
+    def of_all(cls, samples: Iterable["Sample"]) -> "Sample":
         whole = cls()
         for each in samples:
             whole._values += each._values

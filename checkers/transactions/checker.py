@@ -22,9 +22,9 @@ from labrys.checkers.support.pace import unlimited
 from labrys.checkers.transactions import list_append, rw_register
 from labrys.checkers.transactions.dependencies import Graph
 from labrys.checkers.transactions.describe import Reason
-from labrys.checkers.transactions.findings import _findings
-from labrys.checkers.transactions.inquiry import _Inquiry
-from labrys.checkers.transactions.level_names import _level_named
+from labrys.checkers.transactions.findings import cycle_findings
+from labrys.checkers.transactions.inquiry import Inquiry
+from labrys.checkers.transactions.level_names import level_named
 from labrys.checkers.transactions.levels import (
     LEVELS,
     REALTIME,
@@ -55,8 +55,8 @@ class _Data(NamedTuple):
 
 
 _DATA: Final = {
-    "list-append": _Data(list_append._collected, list_append.reason),
-    "rw-register": _Data(rw_register._collected, rw_register.reason),
+    "list-append": _Data(list_append.collected, list_append.reason),
+    "rw-register": _Data(rw_register.collected, rw_register.reason),
 }
 
 
@@ -82,9 +82,9 @@ class Transactions:
         if initial is not None:
             if data != "rw-register":
                 raise ValueError(f"{data} starts empty: drop initial")
-            self._collect = partial(rw_register._collected, initial=initial)
+            self._collect = partial(rw_register.collected, initial=initial)
         self._initial = initial
-        self.level = _level_named(level)
+        self.level = level_named(level)
         self._fitted: tuple[History, dict[str | None, _Collected]] | None = None
 
     @property
@@ -136,7 +136,7 @@ class Transactions:
         is_timed = history.readings.get(ORDER) != UNTIMED
         return self._judge_keys(keys, budget, evidence, is_timed=is_timed)
 
-    def _check_packed(self, operations: Iterable[Operation], evidence: Evidence) -> CheckResult:
+    def check_packed(self, operations: Iterable[Operation], evidence: Evidence) -> CheckResult:
         """Judge transactions without a key, and hold them compressed. Raises `HistoryError`."""
         budget, committed = Budget(evidence.limits), 0
 
@@ -194,9 +194,9 @@ class Transactions:
     ) -> CheckResult:
         if not _is_observed(graph):
             return vacuous(_UNREAD)
-        inquiry = _Inquiry(graph, self.level, budget, is_timed=is_timed)
+        inquiry = Inquiry(graph, self.level, budget, is_timed=is_timed)
         inquiry.run(connect)
-        findings = _findings(graph, inquiry.cycles, _DATA[self._data].reason, budget)
+        findings = cycle_findings(graph, inquiry.cycles, _DATA[self._data].reason, budget)
         result = self._conclude(graph, inquiry, findings)
         has_prefix = self._data == "rw-register" and self._initial is None
         if result.verdict is Verdict.INVALID and inquiry.is_inferred and has_prefix:
@@ -255,7 +255,7 @@ class Transactions:
         summary = f"undecided: reached {spent.limit}; {committed} transactions"
         return at_limit(spent, summary, self._figures(committed))
 
-    def _conclude(self, graph: Graph, inquiry: _Inquiry, findings: list[Finding]) -> CheckResult:
+    def _conclude(self, graph: Graph, inquiry: Inquiry, findings: list[Finding]) -> CheckResult:
         levels = inquiry.levels
         anomalies = levels.anomalies
         forbidden = anomalies & LEVELS[self.level]

@@ -7,7 +7,7 @@ from labrys.checkers.budget import Budget
 from labrys.checkers.support.pace import polled
 
 
-def _components(
+def components(
     successors: Sequence[Sequence[tuple[int, int]]],
     nodes: Iterable[int],
     budget: Budget,

@@ -14,7 +14,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.support.pace import polled
-from labrys.checkers.transactions.components import _components
+from labrys.checkers.transactions.components import components
 from labrys.checkers.transactions.dependencies import (
     PROCESS,
     REALTIME,
@@ -185,7 +185,7 @@ def _with_all_later(graph: Graph, view: _View, budget: Budget) -> _View:
                 after = [(node, SAME)]
             after.append((writer, SAME))
         shown = -1  # the node that leads to all who read a later version
-        for writer in polled(reversed(order), budget) if graph._is_cumulative else ():
+        for writer in polled(reversed(order), budget) if graph.is_cumulative else ():
             if shown >= 0:
                 edges[writer].append((shown, WR))
             if writer in readers:
@@ -241,11 +241,11 @@ def _look(
         budget.spend(part.moves)
         budget.poll()
 
-    for component in _components(view.edges, range(len(view.edges)), budget):
+    for component in components(view.edges, range(len(view.edges)), budget):
         before = set(found)
-        for inner in _components(view.edges, component, budget, without=(WR, RW)):
+        for inner in components(view.edges, component, budget, without=(WR, RW)):
             look("G0", inner)
-        for inner in _components(view.edges, component, budget, without=(RW,)):
+        for inner in components(view.edges, component, budget, without=(RW,)):
             look("G1c", inner)
         single = _without_adjacent(view, component, budget)
         if single:
@@ -255,17 +255,17 @@ def _look(
             if before == set(found) and not needs_process:
                 # There is one, but it was not found in its budget: any of its kind will do.
                 edges = _walk(view, single, budget)
-                name = _name_of(edges)
+                name = name_of(edges)
                 if name not in skip:
                     found.setdefault(name, edges)
         look("G2-item", component)
     if has_single:
-        for component in _components(later.edges, range(len(later.edges)), budget):
+        for component in components(later.edges, range(len(later.edges)), budget):
             for name in _OF_WHAT_IS_VISIBLE:
                 look(name, component, later)
 
 
-def _name_of(edges: tuple[Edge, ...]) -> str:
+def name_of(edges: tuple[Edge, ...]) -> str:
     """Name a cycle without two adjacent rw edges."""
     count = sum(edge.kind == RW for edge in edges)
     if count:
@@ -290,7 +290,7 @@ def _without_adjacent(view: _View, component: list[int], budget: Budget) -> list
             else:
                 edges[place[node]].append((place[target], kind))
                 edges[place[node] + 1].append((place[target] + (kind == SAME), kind))
-    cycles = _components(edges, range(len(edges)), budget)
+    cycles = components(edges, range(len(edges)), budget)
     return [(component[number // 2], number % 2) for number in cycles[0]] if cycles else []
 
 

@@ -24,7 +24,7 @@ _ALWAYS_TOLD: Final = 20
 """A cycle of so many edges is told in full even when no time is left."""
 
 
-def _findings(
+def cycle_findings(
     graph: Graph, cycles: Iterable[Cycle], reason: Reason, budget: Budget
 ) -> list[Finding]:
     """Return what is wrong without a cycle, and then the cycles."""

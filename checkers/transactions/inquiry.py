@@ -10,13 +10,13 @@ from typing import Final
 
 from labrys.checkers.budget import Budget, BudgetSpent
 from labrys.checkers.transactions.cycles import Cycle, find_cycles
-from labrys.checkers.transactions.dependencies import Direct, Edge, Graph, _disorder
+from labrys.checkers.transactions.dependencies import Direct, Edge, Graph, disorder
 from labrys.checkers.transactions.describe import without_unknown
 from labrys.checkers.transactions.isolation import Isolation, Levels, settle
 from labrys.checkers.transactions.levels import FORMS, LEVELS, REALTIME, STRONGEST
 from labrys.checkers.transactions.txn import Txns
-from labrys.checkers.transactions.version_order import _Unexplained
-from labrys.checkers.transactions.weak_levels import _WEAK
+from labrys.checkers.transactions.version_order import Unexplained
+from labrys.checkers.transactions.weak_levels import WEAK
 
 _SURVEYED_MAX = 100
 """So many transactions are searched for what a weak level allows."""
@@ -32,7 +32,7 @@ _MILDEST: Final = {
 _BEHIND: Final = "is part of a dependency cycle, or depends on one"
 
 
-class _Inquiry:
+class Inquiry:
     """Finds the anomalies of a history, and decides a level."""
 
     def __init__(self, graph: Graph, level: str, budget: Budget, *, is_timed: bool) -> None:
@@ -62,16 +62,16 @@ class _Inquiry:
                 connect(self._budget)
             finally:
                 levels.anomalies.update(direct.name for direct in graph.direct)
-            cyclic, late = _disorder(graph, self._budget)
+            cyclic, late = disorder(graph, self._budget)
             if graph.is_complete and not (levels.anomalies or cyclic or late):
                 levels.hold(STRONGEST)
-            elif FORMS[self._wanted][0] in _WEAK and graph.size > _SURVEYED_MAX:
+            elif FORMS[self._wanted][0] in WEAK and graph.size > _SURVEYED_MAX:
                 self._decide_weak(cyclic or late)
             else:
                 self._decide_all(cyclic=bool(cyclic), late=bool(late))
         except BudgetSpent as spent:
             self.spent = spent
-            if isinstance(spent, _Unexplained):
+            if isinstance(spent, Unexplained):
                 base, form = FORMS[self._wanted]
                 self._note_unnamed(_MILDEST[base] + form, spent.txn, _BEHIND)
             if cyclic:
@@ -137,7 +137,7 @@ def _cycles_near(graph: Graph, txn: int, budget: Budget) -> Iterable[Cycle]:
                 nodes.append(target)
             if target in number:
                 part.add(number[node], kind, number[target])
-    cyclic, late = _disorder(part, budget)
+    cyclic, late = disorder(part, budget)
     for cycle in find_cycles(part, budget, cyclic=bool(cyclic), late=bool(late)):
         edges = without_unknown(part, cycle)
         yield Cycle(cycle.name, tuple(Edge(nodes[a], kind, nodes[b]) for a, kind, b in edges))

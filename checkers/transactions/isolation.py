@@ -21,14 +21,14 @@ from labrys.checkers.transactions.dependencies import (
     Edge,
     Graph,
     Versions,
-    _realtime_edges,
+    realtime_edges,
 )
 from labrys.checkers.transactions.levels import FORMS, LEVELS, PLAIN, STRONGEST
 from labrys.checkers.transactions.levels import PROCESS as PROCESS_FORM
 from labrys.checkers.transactions.levels import REALTIME as REALTIME_FORM
 from labrys.checkers.transactions.schedule import Schedule
 from labrys.checkers.transactions.version_order import Rule, Step, refute
-from labrys.checkers.transactions.weak_levels import _WEAK, _form, _Precedence, _Visibility
+from labrys.checkers.transactions.weak_levels import WEAK, Precedence, Visibility, anomaly_form
 
 SHORT_MAX = 40
 """Up to so many transactions, an order of versions is found as soon as one of transactions."""
@@ -162,7 +162,7 @@ class Isolation:
 
     def is_cheap(self, level: str) -> bool:
         """Whether a level is decided without assuming anything, and of the whole history."""
-        return FORMS[level][0] in _WEAK
+        return FORMS[level][0] in WEAK
 
     def has_order(self, level: str, budget: Budget, inferred: Iterable[Edge] = ()) -> bool:
         """Whether a quick search found an order that proves the level. Raises `BudgetSpent`.
@@ -189,7 +189,7 @@ class Isolation:
         """
         base, form = FORMS[level]
         # Of a few registers the search tells the plainest of all cycles.
-        if base in _WEAK and (self.is_long or self._graph._is_cumulative or base not in _RULES):
+        if base in WEAK and (self.is_long or self._graph.is_cumulative or base not in _RULES):
             return self._refuted_weak(level, budget)
         if self.is_long and form == REALTIME_FORM and self.has_order(level, budget):
             return []
@@ -203,11 +203,11 @@ class Isolation:
         return self._refute(level, self._members, budget, has_order)
 
     def _refuted_weak(self, level: str, budget: Budget) -> list[Cycle]:
-        known = _Precedence(self._graph, level, budget)
+        known = Precedence(self._graph, level, budget)
         rule = _RULES.get(FORMS[level][0])
         if (cycles := known.cycles()) or rule is None:
             return cycles
-        steps = _Visibility(known, self._versions, causal=rule is Rule.CAUSAL).refuted()
+        steps = Visibility(known, self._versions, causal=rule is Rule.CAUSAL).refuted()
         if steps is None:
             return []
         # Where every writer was seen directly, the same proof holds for `read-atomic`.
@@ -275,7 +275,7 @@ class Isolation:
             for one in polled(self._versions, budget)
         ]
         if form == REALTIME_FORM:
-            pairs, kind = _realtime_edges(*self._spans(members), budget), REALTIME
+            pairs, kind = realtime_edges(*self._spans(members), budget), REALTIME
         elif form == PROCESS_FORM:
             pairs, kind = self._graph.process_edges(members), PROCESS
         else:
@@ -287,7 +287,7 @@ def _named(steps: tuple[Step, ...], rule: Rule) -> list[Cycle]:
     """Return a cycle under the names of all anomalies that it is."""
     edges, known = zip(*steps, strict=True)
     proof = _cycles(steps)
-    form = _form({edge.kind for cycle in proof for edge in cycle})
+    form = anomaly_form({edge.kind for cycle in proof for edge in cycle})
     if rule in _NAMES:
         names = _NAMES[rule]
     elif any(one.kind == other.kind == RW for c in proof for one, other in pairwise((*c, c[0]))):

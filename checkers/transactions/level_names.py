@@ -42,7 +42,7 @@ _NEAREST: Final = {
 """Levels that are not checked. Of two nearest ones, the weaker is first."""
 
 
-def _level_named(name: str) -> str:
+def level_named(name: str) -> str:
     """Return which of `LEVELS` a name means. Raises `ValueError` saying what to choose instead."""
     plain = name.lower().removeprefix(":")
     if plain in LEVELS:

@@ -12,7 +12,7 @@ _LISTED_MAX: Final = 8
 """Elements of a list that stand in a reason."""
 
 
-class _Reads:
+class Reads:
     """Each transaction with what it read of others. Nearly all reads are prefixes of one list."""
 
     __slots__ = ("_common", "_others", "_readers", "_sizes")
@@ -36,15 +36,15 @@ class _Reads:
         for place, size in enumerate(self._sizes):
             yield self._readers[place], self._others.get(place) or self._common[:size]
 
-    def agreeing_with(self, order: list[Any]) -> "_Reads":
-        agreeing = _Reads()
+    def agreeing_with(self, order: list[Any]) -> "Reads":
+        agreeing = Reads()
         for reader, read in self:
             if order[: len(read)] == read:
                 agreeing.add(reader, read)
         return agreeing
 
 
-class _Key:
+class Key:
     """What is known about one list."""
 
     __slots__ = ("earlier", "inner", "longest", "reader", "reads", "writers")
@@ -58,12 +58,12 @@ class _Key:
         """By such another one: the element before it."""
         self.longest: list[Any] = []
         self.reader = -1
-        self.reads = _Reads()
+        self.reads = Reads()
 
 
-def _see_internal(graph: Graph, number: int, key: Any, expected: Any, value: Any) -> None:
-    if graph._has_room("internal"):
-        call, read, left = graph.call[number], _ending(value), _ending(expected)
+def see_internal(graph: Graph, number: int, key: Any, expected: Any, value: Any) -> None:
+    if graph.has_room("internal"):
+        call, read, left = graph.call[number], ending(value), ending(expected)
         message = (
             f"op {call} contradicts itself: it read {read} from key {told(key)} although its own "
             f"earlier operations imply that the list ends with {left}"
@@ -72,7 +72,7 @@ def _see_internal(graph: Graph, number: int, key: Any, expected: Any, value: Any
         graph.direct.append(Direct("internal", message, says))
 
 
-def _see_own(graph: Graph, key: Any, reader: int, element: Any) -> None:
+def see_own(graph: Graph, key: Any, reader: int, element: Any) -> None:
     """Report a read that ends in an element which the reader appended only later."""
     for f, other, value in graph.txns.micros[reader]:
         if as_key(other) != key:
@@ -81,7 +81,7 @@ def _see_own(graph: Graph, key: Any, reader: int, element: Any) -> None:
             return  # out of order then, or twice, which has a name of its own
         if f != "append" and element in map(as_key, value or ()):
             break
-    if graph._has_room("future-read"):
+    if graph.has_room("future-read"):
         call = graph.call[reader]
         message = (
             f"op {call} read {told(element)} from key {told(key)} before appending that element "
@@ -91,8 +91,8 @@ def _see_own(graph: Graph, key: Any, reader: int, element: Any) -> None:
         graph.direct.append(Direct("future-read", message, says))
 
 
-def _see_intermediate(graph: Graph, key: Any, reader: int, writer: int, last: Any) -> None:
-    if graph._has_room("G1b"):
+def see_intermediate(graph: Graph, key: Any, reader: int, writer: int, last: Any) -> None:
+    if graph.has_room("G1b"):
         call = graph.call
         message = (
             f"op {call[reader]} read key {told(key)} up to {told(last)}, which is only part of "
@@ -105,13 +105,13 @@ def _see_intermediate(graph: Graph, key: Any, reader: int, writer: int, last: An
         graph.direct.append(Direct("G1b", message, says))
 
 
-def _see_parts(graph: Graph, key: Any, known: _Key) -> None:
+def see_parts(graph: Graph, key: Any, known: Key) -> None:
     """Report elements that were read without those that the same transaction appended before."""
     places = {element: place for place, element in enumerate(known.longest)}
     reader = graph.call[known.reader]
     for element, earlier in known.earlier.items():
         is_alone = element in places and places.get(earlier, len(places)) > places[element]
-        if is_alone and graph._has_room("G1b"):
+        if is_alone and graph.has_room("G1b"):
             writer = graph.call[known.writers[element]]
             message = (
                 f"op {reader} read {told(element)} from key {told(key)} without the preceding "
@@ -124,15 +124,15 @@ def _see_parts(graph: Graph, key: Any, known: _Key) -> None:
             graph.direct.append(Direct("G1b", message, says))
 
 
-def _see_elements(
-    graph: Graph, key: Any, known: _Key, number: int, read: list[Any], aborted: dict[Any, int]
+def see_elements(
+    graph: Graph, key: Any, known: Key, number: int, read: list[Any], aborted: dict[Any, int]
 ) -> bool:
     """Report elements of a read that stand there twice or should not; whether each stands once."""
     call = graph.call[number]
     elements = set(read)
     for element in () if elements <= known.writers.keys() else read:
         name = "G1a" if element in aborted else "phantom-element"
-        if element in known.writers or not graph._has_room(name):
+        if element in known.writers or not graph.has_room(name):
             continue
         what, says = "which was never appended", []
         if element in aborted:
@@ -142,14 +142,14 @@ def _see_elements(
         says.append((call, f"read {told(element)} anyway"))
         graph.direct.append(Direct(name, message, tuple(says)))
     if len(elements) < len(read):
-        _see_twice(graph, key, known, number, read)
+        see_twice(graph, key, known, number, read)
     return len(elements) == len(read)
 
 
-def _see_twice(graph: Graph, key: Any, known: _Key, number: int, read: list[Any]) -> None:
+def see_twice(graph: Graph, key: Any, known: Key, number: int, read: list[Any]) -> None:
     """Report the element that a read has most often, if that is more than once."""
     ((element, count),) = Counter(read).most_common(1)
-    if count > 1 and graph._has_room("duplicate-elements"):
+    if count > 1 and graph.has_room("duplicate-elements"):
         if read is known.longest:  # An earlier read is closer to the cause.
             counts = ((reader, each.count(element)) for reader, each in known.reads)
             number, count = next((each for each in counts if each[1] > 1), (number, count))
@@ -160,7 +160,7 @@ def _see_twice(graph: Graph, key: Any, known: _Key, number: int, read: list[Any]
         graph.direct.append(_with_append(graph, known, found, element, " once"))
 
 
-def _with_append(graph: Graph, known: _Key, found: Direct, element: Any, remark: str) -> Direct:
+def _with_append(graph: Graph, known: Key, found: Direct, element: Any, remark: str) -> Direct:
     """Add the transaction that appended an element to an anomaly of reads."""
     if element not in known.writers:
         return found
@@ -169,8 +169,8 @@ def _with_append(graph: Graph, known: _Key, found: Direct, element: Any, remark:
     return Direct(found.name, f"{found.message}; op {writer} {what}", says)
 
 
-def _see_dirty(graph: Graph, key: Any, element: Any, writer: int, aborted: dict[Any, int]) -> None:
-    if element in aborted and graph._has_room("dirty-update"):
+def see_dirty(graph: Graph, key: Any, element: Any, writer: int, aborted: dict[Any, int]) -> None:
+    if element in aborted and graph.has_room("dirty-update"):
         failed, after = aborted[element], graph.call[writer]
         message = (
             f"op {after} appended to key {told(key)} after {told(element)}, which was appended by "
@@ -183,10 +183,10 @@ def _see_dirty(graph: Graph, key: Any, element: Any, writer: int, aborted: dict[
         graph.direct.append(Direct("dirty-update", message, says))
 
 
-def _note_update(graph: Graph, key: Any, size: int, number: int, updated: dict[int, int]) -> None:
+def note_update(graph: Graph, key: Any, size: int, number: int, updated: dict[int, int]) -> None:
     """Two transactions that both read a version and then both appended: one update got lost."""
     other = updated.setdefault(size, number)
-    if other != number and graph._has_room("lost-update"):
+    if other != number and graph.has_room("lost-update"):
         one, two = sorted((graph.call[other], graph.call[number]))
         message = (
             f"op {one} and op {two} both read the same version of key {told(key)} "
@@ -196,12 +196,12 @@ def _note_update(graph: Graph, key: Any, size: int, number: int, updated: dict[i
         graph.direct.append(Direct("lost-update", message, says))
 
 
-def _see_incompatible(graph: Graph, key: Any, known: _Key, reader: int, read: list[Any]) -> None:
-    if not graph._has_room("incompatible-order"):
+def see_incompatible(graph: Graph, key: Any, known: Key, reader: int, read: list[Any]) -> None:
+    if not graph.has_room("incompatible-order"):
         return
     place = next(i for i, (a, b) in enumerate(zip(read, known.longest, strict=False)) if a != b)
     one, other = graph.call[reader], graph.call[known.reader]
-    mine, longest = _ending(read[: place + 1]), _ending(known.longest[: place + 1])
+    mine, longest = ending(read[: place + 1]), ending(known.longest[: place + 1])
     message = (
         f"op {one} and op {other} read key {told(key)} in different orders: {mine} versus "
         f"{longest} at element {place + 1}"
@@ -214,7 +214,7 @@ def _see_incompatible(graph: Graph, key: Any, known: _Key, reader: int, read: li
     graph.direct.append(found)
 
 
-def _ending(elements: list[Any]) -> str:
+def ending(elements: list[Any]) -> str:
     """Return a list as text; of a long one only the end."""
     listed = ",".join(told(element) for element in elements[-_LISTED_MAX:])
     return f"[{listed}]" if len(elements) <= _LISTED_MAX else f"[..,{listed}]"

@@ -63,7 +63,7 @@ class Step(NamedTuple):
     known: Inferred | None = None
 
 
-class _Unexplained(BudgetSpent):
+class Unexplained(BudgetSpent):
     """No order of versions is allowed, and a limit was reached before the proof was whole."""
 
     def __init__(self, spent: BudgetSpent, txn: int) -> None:
@@ -145,7 +145,7 @@ def refute(
     except BudgetSpent as spent:
         if search.stuck is None:
             raise
-        raise _Unexplained(spent, search.stuck) from None
+        raise Unexplained(spent, search.stuck) from None
 
 
 class _Search:
@@ -221,7 +221,7 @@ class _Search:
                 while self._choices and self._choices[-1].cause not in used:
                     self._choices.pop()
                 if not self._choices:
-                    return _turned(proof)
+                    return turned(proof)
                 choice = self._choices.pop()
                 self._back(choice)
                 place, first, second = choice.pair
@@ -498,7 +498,7 @@ class _Search:
                 Step(Edge(members[source], kind, members[target]), inferred.get(cause))
                 for _, _, (source, kind, target), cause, _ in links
             )
-            return tuple(_joined(named))
+            return tuple(joined(named))
 
         for cause in sorted(needed):
             place, first, second = self._causes[cause].pair
@@ -557,7 +557,7 @@ def _leaving(links: Iterable[_Link]) -> dict[int, list[_Link]]:
     return leaving
 
 
-def _turned(steps: tuple[Step, ...]) -> tuple[Step, ...]:
+def turned(steps: tuple[Step, ...]) -> tuple[Step, ...]:
     """Return the cycle that shows best what went wrong, of the two that a pair of versions closes.
 
     One of them is the reason for the order that the other one rests on. That somebody missed a
@@ -573,7 +573,7 @@ def _turned(steps: tuple[Step, ...]) -> tuple[Step, ...]:
     return (Step(refused, order), *known.otherwise[1:])
 
 
-def _joined(steps: Iterable[Step]) -> Iterator[Step]:
+def joined(steps: Iterable[Step]) -> Iterator[Step]:
     """Join what came one after the other in time, or in a process, to one step."""
     last: Step | None = None
     for step in steps:

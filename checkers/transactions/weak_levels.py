@@ -20,12 +20,12 @@ from typing import Final
 from labrys.checkers.budget import Budget
 from labrys.checkers.support.graph_order import shortest_way, sort_by_predecessors
 from labrys.checkers.support.pace import polled
-from labrys.checkers.transactions.cycles import Cycle, _name_of
+from labrys.checkers.transactions.cycles import Cycle, name_of
 from labrys.checkers.transactions.dependencies import (
-    _SHIFT,
     PROCESS,
     REALTIME,
     RW,
+    SHIFT,
     WR,
     WW,
     Edge,
@@ -35,14 +35,14 @@ from labrys.checkers.transactions.dependencies import (
 from labrys.checkers.transactions.levels import FORMS, PLAIN
 from labrys.checkers.transactions.levels import PROCESS as PROCESS_FORM
 from labrys.checkers.transactions.levels import REALTIME as REALTIME_FORM
-from labrys.checkers.transactions.version_order import Inferred, Step, _joined, _turned
+from labrys.checkers.transactions.version_order import Inferred, Step, joined, turned
 
-_WEAK: Final = ("read-uncommitted", "read-committed", "read-atomic", "causal")
+WEAK: Final = ("read-uncommitted", "read-committed", "read-atomic", "causal")
 _BLOCK = 4_096
 """So many transactions have a bit at a time."""
 
 
-class _Precedence:
+class Precedence:
     """What has to commit before what at a level, as far as dependencies without rw tell."""
 
     def __init__(self, graph: Graph, level: str, budget: Budget) -> None:
@@ -57,7 +57,7 @@ class _Precedence:
         for node, codes in enumerate(polled(graph.successors, budget)):
             for code in codes:
                 if code & 7 not in unheeded:
-                    earlier[code >> _SHIFT].append(node)
+                    earlier[code >> SHIFT].append(node)
         self.order, self._circle = sort_by_predecessors(earlier, budget)
         """Empty if there is a cycle."""
 
@@ -67,7 +67,7 @@ class _Precedence:
             return []
         steps = self.shortened([Step(self.edge(*pair)) for pair in pairwise(self._circle)])
         edges = tuple(step.edge for step in steps)
-        return [Cycle(_name_of(edges) + _form({edge.kind for edge in edges}), edges)]
+        return [Cycle(name_of(edges) + anomaly_form({edge.kind for edge in edges}), edges)]
 
     def edge(self, source: int, target: int) -> Edge:
         """Return the edge that puts one node before another one; ww if the graph has none."""
@@ -86,18 +86,18 @@ class _Precedence:
                 kept.append(step)
             else:
                 kept[-1] = kept[-1]._replace(edge=kept[-1].edge._replace(target=step.edge.target))
-        return tuple(_joined(kept))
+        return tuple(joined(kept))
 
 
-def _form(kinds: set[int]) -> str:
+def anomaly_form(kinds: set[int]) -> str:
     """Return the form of an anomaly whose proof has these kinds of edges."""
     return REALTIME_FORM if REALTIME in kinds else PROCESS_FORM if PROCESS in kinds else PLAIN
 
 
-class _Visibility:
+class Visibility:
     """Who saw whom, and what that says about the order of versions."""
 
-    def __init__(self, known: _Precedence, versions: Sequence[Versions], *, causal: bool) -> None:
+    def __init__(self, known: Precedence, versions: Sequence[Versions], *, causal: bool) -> None:
         self._known, self._versions, self._is_causal = known, versions, causal
         self._place = place = [0] * len(known.order)
         for number, node in enumerate(known.order):
@@ -115,7 +115,7 @@ class _Visibility:
             for writer, who in readers.items():
                 version = (key, writer)
                 made = place[writer] if writer >= 0 else min(map(place.__getitem__, writers))
-                is_last = known.graph._is_cumulative and writer == writers[-1]  # it missed nothing
+                is_last = known.graph.is_cumulative and writer == writers[-1]  # it missed nothing
                 for reader in who:
                     self._reads[reader].append(version)
                     if place[reader] > last_read[made] and not is_last:
@@ -142,7 +142,7 @@ class _Visibility:
             return None
         steps = list(known.shortened([self._step(*pair) for pair in pairwise(circle)]))
         first = next(n for n, step in enumerate(steps) if step.known is not None)
-        return _turned((*steps[first:], *steps[:first]))
+        return turned((*steps[first:], *steps[:first]))
 
     def _horizon(self, end: int) -> int:
         """Return up to which place reads matter to the writers before `end`.
@@ -162,7 +162,7 @@ class _Visibility:
         """
         known, place, is_causal = self._known, self._place, self._is_causal
         order, follows, reads, writes = known.order, known.follows, self._reads, self._writes
-        is_cumulative = known.graph._is_cumulative
+        is_cumulative = known.graph.is_cumulative
         past = [0] * len(order)  # by node: itself, and what those see that follow it
         shown: dict[tuple[int, int], int] = {}  # by version: what its readers see
         listed: dict[int, int] = defaultdict(int)  # by key: the same of its last version so far
@@ -235,7 +235,7 @@ class _Visibility:
     def _read_from(self, node: int, looked_at: dict[int, int]) -> Iterator[int]:
         """Yield whose writes a transaction read; of a list without the first ones, `looked_at`."""
         for key, writer in self._reads[node]:
-            if writer >= 0 and not self._known.graph._is_cumulative:
+            if writer >= 0 and not self._known.graph.is_cumulative:
                 yield writer
             elif writer >= 0:
                 order, count = self._versions[key].order, looked_at.get(key, 0)

@@ -16,10 +16,10 @@ from labrys.checkers.support.causes import at_limit
 from labrys.checkers.support.pace import polled
 from labrys.checkers.text import as_key, counted, told
 from labrys.checkers.transactions.dependencies import WW, Edge, Graph, Why
-from labrys.checkers.transactions.findings import _findings
-from labrys.checkers.transactions.rw_register import _UPDATES, _versions_of
+from labrys.checkers.transactions.findings import cycle_findings
+from labrys.checkers.transactions.rw_register import UPDATES, versions_of
 from labrys.checkers.transactions.txn import READS, Micro, collect
-from labrys.checkers.transactions.weak_levels import _Precedence
+from labrys.checkers.transactions.weak_levels import Precedence
 from labrys.checkers.verdict import CheckResult, Verdict
 
 
@@ -33,24 +33,24 @@ class WriteCycles:
         budget = Budget(evidence.limits)
         try:
             graph = _graph(history, budget)
-            cycles = _Precedence(graph, "read-uncommitted", budget).cycles()
+            cycles = Precedence(graph, "read-uncommitted", budget).cycles()
         except BudgetSpent as spent:
             return at_limit(spent)
         edges = counted(sum(map(len, graph.successors)), "write")
         return CheckResult(
             Verdict.INVALID if cycles else Verdict.VALID,
             f"{'G0' if cycles else 'no G0'} among {edges} that overwrote a previously read value",
-            findings=tuple(_findings(graph, cycles, _reason, budget)),
+            findings=tuple(cycle_findings(graph, cycles, _reason, budget)),
         )
 
 
 def _graph(history: History, budget: Budget) -> Graph:
-    txns = collect(polled(history.operations, budget), _UPDATES)
+    txns = collect(polled(history.operations, budget), UPDATES)
     graph = Graph(txns)
     writers = {
         version: number
         for number, micros in enumerate(polled(txns.micros, budget))
-        for _, version in _versions_of(micros, reads=False)
+        for _, version in versions_of(micros, reads=False)
     }
     for number, micros in enumerate(polled(txns.micros, budget)):
         for _, version in _overwritten(micros) if txns.ret[number] != FOREVER else ():
@@ -71,7 +71,7 @@ def _overwritten(micros: Sequence[Micro]) -> Iterator[tuple[int, tuple[Any, Any]
 
 def _reason(graph: Graph, edge: Edge, one: str, other: str) -> Why:
     source, target = graph.txns.micros[edge.source], graph.txns.micros[edge.target]
-    wrote = {version: place for place, version in _versions_of(source, reads=False)}
+    wrote = {version: place for place, version in versions_of(source, reads=False)}
     place, (key, old) = next(pair for pair in _overwritten(target) if pair[1] in wrote)
     text = f"{one} wrote {told(old)} to key {told(key)}, {other} read that and then wrote "
     return Why(text + told(as_key(target[place][2])), wrote[key, old], place)

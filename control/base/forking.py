@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 _A = TypeVar("_A")
 _R = TypeVar("_R")
-_Pipe: TypeAlias = "Connection[Any, Any]"
+PipeEnd: TypeAlias = "Connection[Any, Any]"
 
 _POLL_S: Final = 0.1
 _GONE_WITHIN_S: Final = 1.0
@@ -75,7 +75,7 @@ def forked_map(
     is raised in the place of its result. A worker that dies yields `Died` and is replaced. Setting
     `stop` or closing the iterator kills the workers, with all processes that they started.
     """
-    with closing(_Pool(work, jobs)) as pool:
+    with closing(Pool(work, jobs)) as pool:
         yield from pool.map(items, ordered=ordered, stop=stop)
 
 
@@ -127,13 +127,13 @@ def end_with_parent(number: signal.Signals) -> None:
     Only Linux can do that. Elsewhere a worker ends when it finds its pipe closed.
     """
     with suppress(AttributeError):  # the C library has no prctl
-        _prctl(_PR_SET_PDEATHSIG, number)
+        prctl(_PR_SET_PDEATHSIG, number)
 
 
 # ---- workers -------------------------------------------------------------------------------------
 
 
-class _Pool(Generic[_A, _R]):
+class Pool(Generic[_A, _R]):
     """Workers for one map after the other. Each is forked when there is an item for it."""
 
     def __init__(self, work: Callable[[_A], _R], jobs: int, *, on_own_cores: bool = False) -> None:
@@ -143,7 +143,7 @@ class _Pool(Generic[_A, _R]):
         self._work = work
         self._jobs = jobs
         self._on_own_cores = on_own_cores and jobs > 1 and hasattr(os, "sched_setaffinity")
-        self._workers: dict[int, _Child] = {}
+        self._workers: dict[int, Child] = {}
         """By their slots, from 0 to `jobs` - 1."""
 
     def map(
@@ -151,8 +151,8 @@ class _Pool(Generic[_A, _R]):
     ) -> Generator[_R | Died[_A], None, None]:
         """See `forked_map`; idle workers stay."""
         to_do = enumerate(items)
-        busy: dict[_Child, tuple[int, _A]] = {}
-        answers: dict[int, _R | Died[_A] | _Raised] = {}
+        busy: dict[Child, tuple[int, _A]] = {}
+        answers: dict[int, _R | Died[_A] | Raised] = {}
         """By their turns to be yielded."""
         turn = 0
         try:
@@ -160,7 +160,7 @@ class _Pool(Generic[_A, _R]):
                 if turn in answers:
                     answer = answers.pop(turn)
                     turn += 1
-                    yield answer.again() if isinstance(answer, _Raised) else answer
+                    yield answer.again() if isinstance(answer, Raised) else answer
                     continue
                 free = [slot for slot in range(self._jobs) if self._workers.get(slot) not in busy]
                 # A worker that is still alive may hold something useful, such as a snapshot.
@@ -169,7 +169,7 @@ class _Pool(Generic[_A, _R]):
                     busy[self._hand_out(slot, item)] = place, item
                 if not busy:
                     return
-                for worker in _ready(busy, _POLL_S):
+                for worker in ready_children(busy, _POLL_S):
                     place, item = busy.pop(worker)
                     answers[place if ordered else turn + len(answers)] = worker.answer(item)
         finally:
@@ -181,16 +181,16 @@ class _Pool(Generic[_A, _R]):
         for worker in self._workers.values():
             worker.kill()
 
-    def _hand_out(self, slot: int, item: _A) -> "_Child":
+    def _hand_out(self, slot: int, item: _A) -> "Child":
         if slot in self._workers and self._workers[slot].has_ended():
             self._workers.pop(slot).join()
         if slot not in self._workers:
-            self._workers[slot] = _Child(partial(self._serve, slot))
+            self._workers[slot] = Child(partial(self._serve, slot))
         with suppress(ConnectionError):  # it has just died, which its answer will say
             self._workers[slot].pipe.send(item)
         return self._workers[slot]
 
-    def _serve(self, slot: int, pipe: _Pipe, interruption: Interruption) -> NoReturn:
+    def _serve(self, slot: int, pipe: PipeEnd, interruption: Interruption) -> NoReturn:
         import pickle
 
         global _shares_cores
@@ -206,12 +206,12 @@ class _Pool(Generic[_A, _R]):
             except SystemExit:
                 raise
             except BaseException as error:
-                answer = pickle.dumps(_Raised(error))
-            _flush()
+                answer = pickle.dumps(Raised(error))
+            flush()
             pipe.send_bytes(answer)
 
 
-class _Raised:
+class Raised:
     """An exception on its way to the parent."""
 
     def __init__(self, error: BaseException) -> None:
@@ -230,12 +230,12 @@ class _Raised:
 # ---- one child -----------------------------------------------------------------------------------
 
 
-class _Child:
+class Child:
     """A forked process, and a pipe to it."""
 
     def __init__(
         self,
-        run: Callable[[_Pipe, Interruption], None],
+        run: Callable[[PipeEnd, Interruption], None],
         *,
         when_orphaned: signal.Signals = signal.SIGKILL,
     ) -> None:
@@ -247,7 +247,7 @@ class _Child:
         self.pipe, theirs = Pipe()
         self._exit_code: int | None = None
         parent = os.getpid()
-        _flush()
+        flush()
         # A signal before the child installs its handlers would run a copy of the parent's handlers.
         mask = signal.pthread_sigmask(signal.SIG_BLOCK, _SIGNALS)
         try:
@@ -267,7 +267,7 @@ class _Child:
 
     def answer(self, item: object) -> Any:
         """Wait for what it sends next; `Died` with this item if it ends instead."""
-        while not _ready([self], _POLL_S):
+        while not ready_children([self], _POLL_S):
             pass
         with suppress(EOFError, OSError):
             if self.pipe.poll():
@@ -285,18 +285,18 @@ class _Child:
     def kill(self) -> None:
         """End it at once, with all processes that it started."""
         if not self.has_ended():
-            _kill_tree(self._pid)
+            kill_tree(self._pid)
         self.join()
 
     def join(self) -> int:
         """Wait for its end, remove the temporary folders that it left, and return its exit code."""
-        from labrys.control.base.temporary import _is_any_in_use, remove_left_folders
+        from labrys.control.base.temporary import is_any_in_use, remove_left_folders
 
         self._reap(0)
         assert self._exit_code is not None, "it has ended"
         if not self.pipe.closed:
             self.pipe.close()
-            _wait_while(lambda: _is_any_in_use(self._pid))  # its descendants end only after it
+            _wait_while(lambda: is_any_in_use(self._pid))  # its descendants end only after it
             remove_left_folders(only_own=True)
         return self._exit_code
 
@@ -311,7 +311,7 @@ class _Child:
             self._exit_code = os.waitstatus_to_exitcode(status)
 
 
-def _ready(children: Collection[_Child], seconds: float) -> list[_Child]:
+def ready_children(children: Collection[Child], seconds: float) -> list[Child]:
     """Return the children that have sent something or have ended; none after `seconds`."""
     from multiprocessing.connection import wait
 
@@ -334,18 +334,18 @@ def _then_exit() -> Iterator[None]:
     except BaseException:
         traceback.print_exc()
     finally:
-        _flush()
+        flush()
         os._exit(code)
 
 
-def _kill_tree(pid: int) -> None:
+def kill_tree(pid: int) -> None:
     """Kill a process and its descendants, also those in other groups and sessions."""
     tree = [pid]
     try:
         for each in tree:
             with suppress(ProcessLookupError, PermissionError):
                 os.kill(each, signal.SIGSTOP)  # so that it starts no more of them
-            tree += _children(each)
+            tree += children(each)
     finally:
         for each in reversed(tree):
             with suppress(ProcessLookupError, PermissionError):
@@ -367,7 +367,7 @@ def _is_running(pid: int) -> bool:
         return False
 
 
-def _children(pid: int) -> list[int]:
+def children(pid: int) -> list[int]:
     found: list[int] = []
     with suppress(OSError):  # it has ended
         if os.readlink("/proc/self") != str(os.getpid()):
@@ -378,14 +378,14 @@ def _children(pid: int) -> list[int]:
     return found
 
 
-def _prctl(option: int, value: int) -> None:
+def prctl(option: int, value: int) -> None:
     import ctypes  # Imported here, because it takes long.
 
     if ctypes.CDLL(None, use_errno=True).prctl(option, *map(ctypes.c_ulong, (value, 0, 0, 0))):
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 
-def _flush() -> None:
+def flush() -> None:
     """Empty the buffers that a fork would duplicate, and a kill would lose."""
     for stream in (sys.stdout, sys.stderr):
         with suppress(Exception):  # closed or full, which whoever prints next is told

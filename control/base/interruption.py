@@ -75,7 +75,7 @@ class Interruption:
 
 
 @contextmanager
-def _sigterm_as_ctrl_c() -> Iterator[None]:
+def sigterm_as_ctrl_c() -> Iterator[None]:
     """Have SIGTERM raise KeyboardInterrupt, so that a command cleans up wherever it is."""
     if threading.current_thread() is not threading.main_thread():
         yield
@@ -88,7 +88,7 @@ def _sigterm_as_ctrl_c() -> Iterator[None]:
 
 
 @contextmanager
-def _unless_interrupted(interruption: Interruption) -> Iterator[None]:
+def unless_interrupted(interruption: Interruption) -> Iterator[None]:
     """Like `Interruption.raised`, but also for a signal that came before the block."""
     with interruption.raised():
         if interruption.count:
@@ -96,7 +96,7 @@ def _unless_interrupted(interruption: Interruption) -> Iterator[None]:
         yield
 
 
-class _Deadline(threading.Event):
+class Deadline(threading.Event):
     """The request to stop, which a signal or a time on the monotonic clock makes."""
 
     def __init__(self, asked: threading.Event, until_s: float) -> None:

@@ -20,7 +20,7 @@ def versions(made_by: str | None) -> str:
     return f" (made by labrys {made_by}, and this is labrys {RELEASE})"
 
 
-def _release_comment() -> str:
+def release_comment() -> str:
     """Return the line by which a later release can tell what a generated file was meant to say."""
     from labrys.node.storage.version import RELEASE
 

@@ -69,7 +69,7 @@ def remove_left_folders(*, only_own: bool = False, purpose: str = "*") -> list[s
     return removed
 
 
-def _is_any_in_use(pid: int) -> bool:
+def is_any_in_use(pid: int) -> bool:
     """Whether a folder of this forked process is still locked, by it or by a descendant."""
     for path in _folders(f"{_COMMAND}-{pid}-"):
         with suppress(OSError):  # somebody else removes it

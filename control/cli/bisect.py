@@ -10,7 +10,7 @@ from labrys.control.cli.options import JSON, RUNS_DIR
 from labrys.control.cli.spec_options import spec_fields, spec_options
 from labrys.control.cli.test import with_project_defaults
 from labrys.control.errors import UsageError
-from labrys.control.experiments.bisection.search import _CONFIRM, RUNS_MAX
+from labrys.control.experiments.bisection.search import CONFIRM, RUNS_MAX
 
 
 @click.command()
@@ -46,7 +46,7 @@ from labrys.control.experiments.bisection.search import _CONFIRM, RUNS_MAX
 @click.option(
     "--confirm",
     type=click.IntRange(min=1, max=RUNS_MAX),
-    default=_CONFIRM,
+    default=CONFIRM,
     show_default=True,
     metavar="N",
     help="Number of runs that must pass to confirm the last good revision. With fewer runs, a "

@@ -50,4 +50,4 @@ def export(
     from labrys.control.cli.stored_runs.export import export_run
 
     file = history_file(run, how)
-    export_run(run, runs_dir, form=form, key=key, output=output, as_json=as_json, _file=file)
+    export_run(run, runs_dir, form=form, key=key, output=output, as_json=as_json, file=file)

@@ -10,7 +10,7 @@ import msgspec
 
 from labrys.control.cli.ignored_flags import note_ignored_flags
 from labrys.control.cli.options import JSON, RUNS_DIR, TO_THE_END, core_count
-from labrys.control.cli.spec_options import _compose_options, spec_fields, spec_options
+from labrys.control.cli.spec_options import compose_options, spec_fields, spec_options
 from labrys.control.environments.backends import AUTO, SIM, backend_of
 from labrys.control.errors import UsageError
 
@@ -22,7 +22,7 @@ _NOT_ATTACHED: Final = (
 
 @click.command()
 @spec_options
-@_compose_options
+@compose_options
 @RUNS_DIR
 @JSON
 @click.option(

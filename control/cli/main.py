@@ -14,7 +14,7 @@ from typing import Any, Final, NoReturn
 import click
 
 from labrys.control.base.host.relaunched import is_in_control_container
-from labrys.control.base.interruption import _sigterm_as_ctrl_c
+from labrys.control.base.interruption import sigterm_as_ctrl_c
 from labrys.control.base.secrets.masking import masked
 from labrys.control.base.secrets.sources import learn_environment
 from labrys.control.cli import elsewhere, jepsen_flags
@@ -135,7 +135,7 @@ def main(argv: Sequence[str] | None = None) -> NoReturn:
     with contextlib.suppress(UsageError):  # A command that runs a test reports a bad `.env` file.
         learn_environment()
     try:
-        with _sigterm_as_ctrl_c():
+        with sigterm_as_ctrl_c():
             code = cli.main(args=argv, prog_name="labrys", standalone_mode=False) or 0
     except click.exceptions.Exit as done:
         code = done.exit_code

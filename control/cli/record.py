@@ -6,7 +6,7 @@ from typing import Final
 
 import click
 
-from labrys.control.base.stored_file import _release_comment
+from labrys.control.base.stored_file import release_comment
 from labrys.control.cli.options import JSON
 from labrys.control.errors import MachineError, UsageError
 
@@ -47,7 +47,7 @@ def put_recorder(folder: Path, *, as_json: bool) -> None:
             f"{path} already exists and is not the labrys recorder; choose another folder"
         )
     try:
-        path.write_text(_release_comment() + source)
+        path.write_text(release_comment() + source)
     except OSError as error:
         raise MachineError(f"cannot write {path}: {error.strerror}") from error
     if as_json:

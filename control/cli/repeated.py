@@ -44,7 +44,7 @@ def run_seeds_and_print(
                 click.echo(msgspec.json.encode({"seed": seed, **msgspec.to_builtins(ended)}))
                 continue
             click.echo(f"seed {seed:<8}{ended.verdict.shown:<9}{ended.why}".rstrip())
-            for remark in ended._remarks:
+            for remark in ended.remarks:
                 click.echo(f"  {remark}")
             if ended.verdict is not Verdict.VALID and ended.path is not None:
                 click.echo(f"  report     {ended.path}/report.html")

@@ -374,7 +374,7 @@ def _with_origin(problem: str, given: Mapping[str, Any]) -> str:
     return with_origin(problem, given["spec_file"], flags, unused=unused)
 
 
-def _compose_options(command: F) -> F:
+def compose_options(command: F) -> F:
     """Add the options for a compose file, whose values `spec_fields` takes too."""
     for option in reversed(_OF_COMPOSE):
         command = option(command)

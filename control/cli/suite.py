@@ -111,7 +111,7 @@ def suite(
     from labrys.control.spec.duration import parse_duration
     from labrys.control.suite.flags import Flags, parse_shard
     from labrys.control.suite.night import Policy
-    from labrys.control.suite.running import _merge_and_print, suite_and_print
+    from labrys.control.suite.running import merge_and_print, suite_and_print
 
     if merge:
         _assert_nothing_is_run(click.get_current_context())
@@ -142,7 +142,7 @@ def suite(
         shrink_s=shrink_s,
     )
     if merge:
-        return _merge_and_print(
+        return merge_and_print(
             suite_file, merge, runs_dir, flags, environ=os.environ, as_json=as_json
         )
     return suite_and_print(suite_file, runs_dir, flags, environ=os.environ, as_json=as_json)

@@ -9,7 +9,7 @@ import click
 from labrys.control.cli.ignored_flags import note_ignored_flags
 from labrys.control.cli.options import JSON, RUNS_DIR, TO_THE_END, parse_hosts
 from labrys.control.cli.spec_options import (
-    _compose_options,
+    compose_options,
     key_values,
     spec_fields,
     spec_options,
@@ -27,7 +27,7 @@ _CONTROL_COUNT: Final = 5
     metavar="A,B,...",
     help="With --env ssh: the host of each node.  [default: n1,n2,...]",
 )
-@_compose_options
+@compose_options
 @click.option(
     "--attach",
     is_flag=True,

@@ -9,7 +9,7 @@ from greenlet import getcurrent, greenlet
 
 from labrys.checkers.op import Op
 from labrys.control.clients.loop import Loop
-from labrys.control.clients.worker import Answer, ByClient, CarryOut, ThreadWorker, Worker, _join
+from labrys.control.clients.worker import Answer, ByClient, CarryOut, ThreadWorker, Worker, join
 from labrys.workloads.network.sockets import current_loop
 
 _TURN_EVERY_S: Final = 0.002
@@ -65,7 +65,7 @@ class LoopCrew:
     def dismiss(self, workers: Sequence[Worker], seconds: float) -> None:
         """See `Crew`."""
         self._loop.close()
-        _join(workers, seconds)
+        join(workers, seconds)
 
 
 class _LoopWorker:

@@ -20,7 +20,7 @@ import msgspec
 
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.run.errors import error_code
-from labrys.control.clients.worker import _ABOUT_DATA
+from labrys.control.clients.worker import ABOUT_DATA
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.store import OPERATIONS
 from labrys.workloads.workload import Workload
@@ -34,7 +34,7 @@ _SMOOTHING: Final = 8
 _STATELESS: Final = OPERATIONS | {"attempt"}
 
 
-def _is_stateless(workload: Workload[Any]) -> bool:
+def is_stateless(workload: Workload[Any]) -> bool:
     """Whether it is known that the connections of a workload hold nothing between operations."""
     return WORKLOADS.get(workload.name) is workload and workload.needs <= _STATELESS
 
@@ -57,7 +57,7 @@ class Router:
         self._nodes = tuple(nodes)
         self._workload = workload
         self._rng = rng
-        self._is_stateless = _is_stateless(workload)
+        self._is_stateless = is_stateless(workload)
         """Otherwise a connection may hold something, such as a lock or a watch, and its worker
         moves only after an operation that was not served."""
         self._services = {
@@ -96,7 +96,7 @@ class Router:
         node = str(invocation.node)
         service = self._services[self._workload.has_no_effect(invocation)][node]
         service.silent_since_ns = None
-        is_served = completion.type is OpType.OK or error_code(completion) in _ABOUT_DATA
+        is_served = completion.type is OpType.OK or error_code(completion) in ABOUT_DATA
         if service.served_first is None:
             service.served_first = is_served
         if not is_served:

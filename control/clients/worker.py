@@ -18,7 +18,7 @@ import msgspec
 
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.responses.calls import Call
-from labrys.checkers.run.errors import _BAD_COMPLETION, ANSWERS
+from labrys.checkers.run.errors import ANSWERS, BAD_COMPLETION
 from labrys.control.base.own_errors.watch import report_if_own
 from labrys.control.base.transcript.traffic import current_process
 from labrys.control.systems.user_code.own_file import in_words
@@ -38,7 +38,7 @@ REFUSED_PAUSE_S: Final = 0.1
 FAILED_MAX: Final = 5
 """After this many ops in a row that failed, but not because of the data, a client is replaced."""
 
-_ABOUT_DATA: Final = ANSWERS | REFUSALS
+ABOUT_DATA: Final = ANSWERS | REFUSALS
 
 
 # Not queue.SimpleQueue: in CPython 3.11 its get() with a timeout can wait for ever, when an item
@@ -137,10 +137,10 @@ class ThreadCrew:
             return None
 
     def dismiss(self, workers: Sequence[Worker], seconds: float) -> None:
-        _join(workers, seconds)
+        join(workers, seconds)
 
 
-def _join(workers: Sequence[Worker], seconds: float) -> None:
+def join(workers: Sequence[Worker], seconds: float) -> None:
     """Wait for the workers that are threads, at most this long for all together."""
     until = time.monotonic() + seconds
     for worker in workers:
@@ -171,7 +171,7 @@ class ByClient(CarryOut):
         sleep: Callable[[float], None] = time.sleep,
     ):
         self._make = make
-        self._is_read = is_read
+        self.is_read = is_read
         self._sleep = sleep
         self._client: Client | None = None
         self._process: int | str | None = None
@@ -183,7 +183,7 @@ class ByClient(CarryOut):
         if op.process != self._process:
             self.close()  # the database may still be busy with the old process
             self._process = op.process
-        only_reads = self._is_read(op)
+        only_reads = self.is_read(op)
         current_process.set(op.process)
         try:
             if self._client is None:
@@ -203,7 +203,7 @@ class ByClient(CarryOut):
         self._failed = 0
         return completion, None
 
-    def _abandon(self) -> tuple[Call, ...] | None:
+    def abandon(self) -> tuple[Call, ...] | None:
         """Return the recorded calls of an op that is past its deadline, and allow no more."""
         self._is_abandoned = True
         client = self._client
@@ -216,7 +216,7 @@ class ByClient(CarryOut):
             return not error.reconnects
         if not isinstance(error, DefiniteError) or isinstance(error.__cause__, IndefiniteError):
             return True
-        self._failed = 0 if error.code in _ABOUT_DATA else self._failed + 1
+        self._failed = 0 if error.code in ABOUT_DATA else self._failed + 1
         return self._failed >= FAILED_MAX
 
     def close(self) -> None:
@@ -253,13 +253,13 @@ def _opened(make: Callable[[], Client]) -> Client:
 def _checked(op: Op, completion: Op, only_reads: bool) -> Op:
     """Return `completion` if it is one of `op`; raises if not."""
     if not isinstance(completion, Op):
-        raise IndefiniteError(_BAD_COMPLETION, f"the client answered with {completion!r:.200}")
+        raise IndefiniteError(BAD_COMPLETION, f"the client answered with {completion!r:.200}")
     problem = not_json(completion.value) or not_json(completion.error)
     if problem:
-        raise IndefiniteError(_BAD_COMPLETION, f"the client answered with {problem}")
+        raise IndefiniteError(BAD_COMPLETION, f"the client answered with {problem}")
     kind = completion.type
     if kind is OpType.INVOKE or (completion.process, completion.f) != (op.process, op.f):
-        raise IndefiniteError(_BAD_COMPLETION, f"the client answered {op} with {completion}")
+        raise IndefiniteError(BAD_COMPLETION, f"the client answered {op} with {completion}")
     if kind is OpType.INFO and only_reads:
         return msgspec.structs.replace(completion, type=OpType.FAIL)
     return completion

@@ -31,7 +31,7 @@ def pack(files: Mapping[str, bytes]) -> bytes:
     return buffer.getvalue()
 
 
-def _unpacking_scripts(files: Mapping[str, bytes], folder: str) -> list[str]:
+def unpacking_scripts(files: Mapping[str, bytes], folder: str) -> list[str]:
     """Return the shell scripts that write files below a folder, when they are run in order."""
     text = base64.b64encode(gzip.compress(pack(files), 1)).decode()
     staged = f"/run/upload-{token_hex(4)}"
@@ -47,10 +47,10 @@ def unpack_logs(source: str, content: bytes, into: Path) -> None:
 
     Raises ClusterError, naming the `source`, for a damaged archive.
     """
-    _unpack_file(source, io.BytesIO(content), into)
+    unpack_file(source, io.BytesIO(content), into)
 
 
-def _unpack_file(source: str, file: IO[bytes], into: Path) -> None:
+def unpack_file(source: str, file: IO[bytes], into: Path) -> None:
     """Do `unpack_logs` for an archive that may be too large for the memory."""
     file.seek(0)
     try:

@@ -173,8 +173,8 @@ class NetnsEnvironment:
 
         self.view.call(write)  # A link in the home may lead anywhere.
 
-    def _link_to(self, node: str, argv: Sequence[str]) -> Link:
-        """See `_Linking`."""
+    def link_to(self, node: str, argv: Sequence[str]) -> Link:
+        """See `Linking`."""
         return _Piped([*self._within(node), *argv])
 
     def freeze(self, node: str) -> int:

@@ -73,7 +73,7 @@ def _process_table() -> str:
     return f"{boot}/{os.readlink('/proc/self/ns/pid')}"
 
 
-def _own_container() -> str | None:
+def own_container() -> str | None:
     """Return the name or id of the container that this process runs in, of whatever engine."""
     try:
         found = _MOUNTED_HOSTNAME.search(Path("/proc/self/mountinfo").read_text())

@@ -39,10 +39,10 @@ class Link(Protocol):
 
 
 @runtime_checkable
-class _Linking(Protocol):
+class Linking(Protocol):
     """An environment in which labrys can talk to a program on a node, without using a port."""
 
-    def _link_to(self, node: str, argv: Sequence[str]) -> Link:
+    def link_to(self, node: str, argv: Sequence[str]) -> Link:
         """Start a program, and return the link to its standard input and output.
 
         Its `line` may return several lines at once. Raises ClusterError.

@@ -47,7 +47,7 @@ class Origin(Enum):
     """The user's cluster has it, with its command, and perhaps with data."""
 
 
-class _Life(NamedTuple):
+class Life(NamedTuple):
     """The last process of a node."""
 
     number: int
@@ -70,7 +70,7 @@ class Supervisor(Protocol):
         After the last two it returns when the program is gone; it is killed if it takes too long.
         """
 
-    def _stop(self, node: str) -> int | None:
+    def stop(self, node: str) -> int | None:
         """Stop the program as `docker stop` does, and return its exit code if that is known.
 
         Only the main process gets the stop signal. Whatever is left when it has exited, or when
@@ -79,7 +79,7 @@ class Supervisor(Protocol):
         self.signal(node, SIGTERM)
         return None
 
-    def _exit_code(self, node: str) -> int | None:
+    def exit_code(self, node: str) -> int | None:
         """Return the code with which the program has just ended by itself, if that is known."""
         return None
 
@@ -97,12 +97,12 @@ class Supervisor(Protocol):
         return
 
     def note_during(self, node: str, what: str, *, goes_on: bool) -> None:
-        """Say whether `what` goes on; the record of an end has it. See `checkers.run._marks`."""
+        """Say whether `what` goes on; the record of an end has it. See `checkers.run.marks`."""
         return
 
-    def life(self, node: str) -> _Life:
+    def life(self, node: str) -> Life:
         """Return which of its starts is the last one, as the log counts them, and how long ago."""
-        return _Life(0, None)
+        return Life(0, None)
 
     def monotonic_s(self) -> float:
         """Return the seconds on the clock by which the programs run."""
@@ -115,17 +115,17 @@ class Supervisor(Protocol):
 
 def supervisor_of(env: Environment, process_name: str) -> Supervisor:
     """Return the supervisor for a database in this environment."""
-    return getattr(env, "supervisor", None) or _ShellSupervisor(env, process_name)
+    return getattr(env, "supervisor", None) or ShellSupervisor(env, process_name)
 
 
-def _note_fault(env: Environment, name: str, node: str, what: str, *, is_in_force: bool) -> None:
+def note_fault(env: Environment, name: str, node: str, what: str, *, is_in_force: bool) -> None:
     """Note that a fault begins or ends which may end the process `name` without a supervisor."""
     supervisor = supervisor_of(env, name)
     supervisor.note_end(node)  # an end so far belongs to the time before
     supervisor.note_during(node, what, goes_on=is_in_force)
 
 
-def _next_life(env: Environment, name: str, node: str) -> int:
+def next_life(env: Environment, name: str, node: str) -> int:
     """Return the number that the next start of the process `name` gets."""
     return supervisor_of(env, name).life(node).number + 1
 
@@ -144,13 +144,13 @@ def excerpt(log: Iterable[str], lines: int, since: int | None) -> tuple[str, ...
     return own[-lines:] if since is None else own[:lines]
 
 
-def _last_exit_code(log: Iterable[str]) -> int | None:
+def last_exit_code(log: Iterable[str]) -> int | None:
     """Return the exit code of the last process that has ended by itself, by its log."""
     ends = [line for line in log if line.startswith(ENDED)]
     return read_end(ends[-1]).code if ends else None
 
 
-class _ShellSupervisor(Supervisor):
+class ShellSupervisor(Supervisor):
     """Processes on machines that run scripts; see `process`."""
 
     def __init__(self, env: Environment, name: str) -> None:
@@ -170,12 +170,12 @@ class _ShellSupervisor(Supervisor):
         if signal in (SIGKILL, SIGTERM):
             process.kill(self._env, node, self._name)
 
-    def _stop(self, node: str) -> int | None:
-        return process._stop(self._env, node, self._name, self._log(node), GRACE_S)
+    def stop(self, node: str) -> int | None:
+        return process.stop(self._env, node, self._name, self._log(node), GRACE_S)
 
-    def _exit_code(self, node: str) -> int | None:
+    def exit_code(self, node: str) -> int | None:
         self.note_end(node)
-        return _last_exit_code(self._read_log(node, "tail -n 2").splitlines())
+        return last_exit_code(self._read_log(node, "tail -n 2").splitlines())
 
     def state(self, node: str) -> State:
         return process.state(self._env, node, self._name)
@@ -194,14 +194,14 @@ class _ShellSupervisor(Supervisor):
         process.note_end(self._env, node, self._name, self._log(node))
 
     def note_during(self, node: str, what: str, *, goes_on: bool) -> None:
-        process._note_during(self._env, node, self._name, what, goes_on=goes_on)
+        process.note_during(self._env, node, self._name, what, goes_on=goes_on)
 
-    def life(self, node: str) -> _Life:
-        return _Life(*process._life(self._env, node, self._name))
+    def life(self, node: str) -> Life:
+        return Life(*process.life(self._env, node, self._name))
 
     def _read_log(self, node: str, command: str) -> str:
         log = shlex.quote(self._log(node))
-        script = process._await_last_lines(self._env, node, self._name)
+        script = process.await_last_lines(self._env, node, self._name)
         script += f"[ ! -e {log} ] || <{log} {command}"
         return check(node, "reading the log", self._env.run(node, script))
 

@@ -50,10 +50,10 @@ def fetch(python: Python, into: Path, whose: str) -> None:
 
     Raises MachineError, which begins with `whose`.
     """
-    _download(python, into, whose, ["pip", *requirements()])
+    download(python, into, whose, ["pip", *requirements()])
 
 
-def _download(python: Python, into: Path, whose: str, wanted: Sequence[str]) -> None:
+def download(python: Python, into: Path, whose: str, wanted: Sequence[str]) -> None:
     platforms = [f"manylinux_2_{glibc}_{python.machine}" for glibc in (17, 28, 34)]
     command = [
         *(sys.executable, "-m", "pip", "download", "--quiet", "--dest", str(into)),

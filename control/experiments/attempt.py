@@ -13,9 +13,9 @@ from typing import Final, Protocol
 import msgspec
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.base.forking import Died, _Child, _Pipe, _ready
+from labrys.control.base.forking import Child, Died, PipeEnd, ready_children
 from labrys.control.base.host.contention import contention
-from labrys.control.base.interruption import Interrupted, Interruption, _unless_interrupted
+from labrys.control.base.interruption import Interrupted, Interruption, unless_interrupted
 from labrys.control.environments.backends import backend_of
 from labrys.control.errors import LabrysError
 from labrys.control.experiments.causes.needed_faults import with_narrow_names
@@ -52,24 +52,24 @@ class Ended(msgspec.Struct, frozen=True):
     """The command that repeats it, if it came so far."""
     kinds: tuple[str, ...] = ()
     """The kinds of the findings that make it invalid; the name of a checker that gives none."""
-    _failures: tuple[Named, ...] = msgspec.field(default=(), name="failures")
+    failures: tuple[Named, ...] = ()
     _is_harmless: bool = msgspec.field(default=False, name="is_harmless")
     """Whether it is unknown for a reason that says nothing about the system."""
-    _is_otherwise_valid: bool = msgspec.field(default=False, name="is_otherwise_valid")
+    is_otherwise_valid: bool = False
     """Whether all checks that have found no failure are valid."""
-    _remarks: tuple[str, ...] = msgspec.field(default=(), name="remarks")
+    remarks: tuple[str, ...] = ()
     """What the search of a regression test has reported."""
-    _hidden: dict[str, str] = msgspec.field(default={}, name="hidden")
+    hidden: dict[str, str] = {}
     """The headline of each known bug that this search has found, by its name."""
-    _figures: Figures = msgspec.field(default={}, name="figures")
+    figures: Figures = {}
     is_partial: bool = msgspec.field(default=False, name="is_partial")
     """Whether its main phase was cut short."""
     contention: float | None = msgspec.field(default=None, name="contention")
     """How busy the machine was, if the run was in real time."""
 
     @property
-    def _judgement(self) -> Judgement:
-        return Judgement(self.verdict, self._failures, self._is_harmless, self._is_otherwise_valid)
+    def judgement(self) -> Judgement:
+        return Judgement(self.verdict, self.failures, self._is_harmless, self.is_otherwise_valid)
 
 
 class Attempt(Protocol):
@@ -103,7 +103,7 @@ class Forked:
         self._began_s = time.monotonic()
         play = partial(run_test, draw=draw, to_the_end=to_the_end, preload_s=preload_s, turn=turn)
         run = partial(_child, play, spec, runs_dir, keep, searches)
-        self._process = _Child(run, when_orphaned=signal.SIGTERM)
+        self._process = Child(run, when_orphaned=signal.SIGTERM)
         self.reader = self._process.pipe
         self._interruptions = 0
 
@@ -112,7 +112,7 @@ class Forked:
         self._interruptions += 1
         self._process.interrupt()
 
-    def _interrupt_up_to(self, count: int) -> None:
+    def interrupt_up_to(self, count: int) -> None:
         """Interrupt the run until it has been interrupted `count` times in total."""
         while self._interruptions < count:
             self.interrupt()
@@ -124,7 +124,7 @@ class Forked:
         ended = self._died(answer) if isinstance(answer, Died) else answer
         return msgspec.structs.replace(ended, seconds=round(time.monotonic() - self._began_s, 3))
 
-    def _directory(self) -> Path | None:
+    def directory(self) -> Path | None:
         """Return the directory of the run, once it has one."""
         return max(_runs_of(self._runs_dir, self._spec), default=None)
 
@@ -138,7 +138,7 @@ class Forked:
 
 def wait_forked(attempts: Sequence[Forked], seconds: float) -> Sequence[Forked]:
     """Return the attempts that have ended, or an empty list after `seconds`."""
-    ready = _ready([attempt._process for attempt in attempts], seconds)
+    ready = ready_children([attempt._process for attempt in attempts], seconds)
     return [attempt for attempt in attempts if attempt._process in ready]
 
 
@@ -157,7 +157,7 @@ def run_forked(
     """
     attempt = Forked(spec, runs_dir, _keep, to_the_end=to_the_end, searches=searches)
     while not wait_forked([attempt], _POLL_S):
-        attempt._interrupt_up_to(interruption.count)
+        attempt.interrupt_up_to(interruption.count)
     return attempt.ended()
 
 
@@ -171,13 +171,13 @@ def _child(
     runs_dir: Path,
     keep: Callable[[Verdict], bool],
     searches: bool,
-    pipe: _Pipe,
+    pipe: PipeEnd,
     interruption: Interruption,
 ) -> None:
     """Run the test and send the result. Ctrl-C reaches only the parent, which tells the child."""
     os.setsid()
     try:
-        with _unless_interrupted(interruption):
+        with unless_interrupted(interruption):
             fetch_for(spec)
         if backend_of(spec.env).uses_namespaces:
             from labrys.control.environments.netns import enter
@@ -226,13 +226,13 @@ def _run(
         interrupted=results["interrupted"],
         rerun=results["rerun"],
         kinds=kinds_of(results),
-        _failures=tuple(named_failures(results)),
+        failures=tuple(named_failures(results)),
         _is_harmless=is_harmless(results),
-        _is_otherwise_valid=is_otherwise_valid(results),
-        _remarks=tuple(remarks),
-        _hidden=hidden,
+        is_otherwise_valid=is_otherwise_valid(results),
+        remarks=tuple(remarks),
+        hidden=hidden,
         contention=None if backend_of(spec.env).is_simulated else contention(),
-        _figures=figures_of(results),
+        figures=figures_of(results),
         is_partial=bool(results.get("ended_at_violation") or results.get("ended_early")),
     )
 

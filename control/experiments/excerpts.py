@@ -14,7 +14,7 @@ from labrys.control.experiments import times
 from labrys.control.nemesis.events import events
 from labrys.control.nemesis.events.events import DURING, JOB, REQUEST, is_in_first_start
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.nemesis.timing.fault_plan import PlannedFault, _at_their_places
+from labrys.control.nemesis.timing.fault_plan import PlannedFault, at_their_places
 from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 from labrys.control.store.run_directory import RunDirectory
@@ -140,7 +140,7 @@ class Excerpts:
 
     @cached_property
     def _placed(self) -> list[PlannedFault]:
-        return _at_their_places(self._listed.fault_plan, self._waits)
+        return at_their_places(self._listed.fault_plan, self._waits)
 
     @cached_property
     def _played(self) -> list[tuple[PlannedOperation, Operation]]:

@@ -23,9 +23,9 @@ from labrys.control.experiments.listed import with_listed_steps
 from labrys.control.experiments.sightings import first_finding
 from labrys.control.judging.failures.names import Failure
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.nemesis.timing.fault_plan import PlannedFault, _at_their_places
+from labrys.control.nemesis.timing.fault_plan import PlannedFault, at_their_places
 from labrys.control.spec.spec import Spec
-from labrys.control.store.plans import _planned, moves_in
+from labrys.control.store.plans import moves_in, planned
 from labrys.control.store.run_directory import RunDirectory
 
 _LOADED_TIMES: Final = 4
@@ -43,7 +43,7 @@ _PAUSE_S: Final = 4.0
 def can_be_loaded(run: RunDirectory) -> bool:
     """Whether experiments may list all steps of a run."""
     limit_bytes = _LOADED_TIMES * long_history.LONG_BYTES
-    return not run._is_long() or run._read(LongHistory).memory_bytes <= limit_bytes
+    return not run.is_long() or run.read(LongHistory).memory_bytes <= limit_bytes
 
 
 def short_tests(run: RunDirectory, failure: Failure) -> list[Spec]:
@@ -57,7 +57,7 @@ def short_tests(run: RunDirectory, failure: Failure) -> list[Spec]:
     if (spec := run.spec()).moves is not None:
         played = [each.move for each in moves_in(run) if each.at_s <= shown_s]
         return [replace(spec, moves=played[-count:]) for count in _MOVES if played]
-    tests = run._read(lambda path: [*_Surroundings(run, LongHistory(path), finding, shown_s)])
+    tests = run.read(lambda path: [*_Surroundings(run, LongHistory(path), finding, shown_s)])
     return [each for number, each in enumerate(tests) if each not in tests[:number]]
 
 
@@ -85,9 +85,9 @@ class _Surroundings:
         operations = [found[call] for call in sorted(found)]
         events = [op for op in self._history.outline() if not op.is_client]
         events = sorted([*events, *(each.invoke for each in operations)], key=lambda op: op.index)
-        near = _planned(self._run, events, operations)
+        near = planned(self._run, events, operations)
         whole = with_listed_steps(self._run, near)
-        faults = _at_their_places(whole.fault_plan, read_ledger(self._run.ledger))
+        faults = at_their_places(whole.fault_plan, read_ledger(self._run.ledger))
         own = [each for each in near if each.key in self._keys]
         for count in _FAULTS:
             kept = self._nearest(faults, count)
@@ -100,13 +100,13 @@ class _Surroundings:
         history, count = self._history, self._count
         if self._keys:
             ops = takewhile(
-                lambda op: op.time <= self._end_ns, of_keys(history._batches, self._keys)
+                lambda op: op.time <= self._end_ns, of_keys(history.batches, self._keys)
             )
             yield islice(filter(lambda op: op.is_client, ops), count)
         for at_ns in self._moments_ns:
-            later = history._since(history._index_before(at_ns))
+            later = history.since(history.index_before(at_ns))
             index = next((op.index for op in later if op.time >= at_ns), len(history))
-            yield islice(history._since(max(0, index - count * 3 // 4)), count)
+            yield islice(history.since(max(0, index - count * 3 // 4)), count)
 
     def _operations(self, ops: Iterable[Op]) -> Iterator[Operation]:
         begun = operations_of(ops, forgive=lambda: None)

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from labrys.control.environments.backends import backend_for, backend_of
 from labrys.control.nemesis.timing.moves.conditions import NEWCOMER
 from labrys.control.nemesis.timing.moves.moves import OTHER, Move
-from labrys.control.spec.spec import Spec, _native_fields, resolve
+from labrys.control.spec.spec import Spec, native_fields, resolve
 from labrys.control.store.plans import PlayedMove, faults_in, moves_in, operations_in, time_limit_of
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems.registry import find_system
@@ -68,7 +68,7 @@ def _without_files(played: Sequence[PlayedMove]) -> Iterator[Move]:
 
 def in_environment(spec: Spec, env: str) -> Spec:
     """Return a resolved test for `env`, without the settings that it lacks. Raises UsageError."""
-    lacking = [*_native_fields(spec), "date"]
+    lacking = [*native_fields(spec), "date"]
     if backend_of(env).is_simulated:
         lacking = ["capture_packets"]
     defaults = {field: getattr(Spec(), field) for field in lacking}

@@ -35,7 +35,7 @@ def phases_of(promise: Promise | None, history: History | Events) -> Callable[[i
     The final phase of a promise includes its final writes, which other workloads mark as a phase.
     """
     writes = {method.name for method in promise.of_kind(*WRITES)} if promise else set()
-    final = events_of(history)._of_phase(FINAL) if writes else ()
+    final = events_of(history).of_phase(FINAL) if writes else ()
     first = next((each.call for each in final if each.f in writes), None)
     if first is None:
         return history.phases.of

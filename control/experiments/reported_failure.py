@@ -1,6 +1,6 @@
 """Tells which of a run's failures its bug report describes."""
 
-from labrys.control.judging.failures.names import Failure, _failure, failures_of
+from labrys.control.judging.failures.names import Failure, failure, failures_of
 from labrys.control.report.bug_report.case import SMALL_CASE, Case
 from labrys.control.store.files.transcript import read_optional
 from labrys.control.store.run_directory import RunDirectory
@@ -12,5 +12,5 @@ def reported_failure(run: RunDirectory) -> Failure | None:
     Raises UsageError if a file is damaged.
     """
     if small := read_optional(run.path / SMALL_CASE, Case):
-        return _failure(small.checker, small.finding)
+        return failure(small.checker, small.finding)
     return next(iter(failures_of(run.read_results() or {"checkers": {}})), None)

@@ -15,7 +15,7 @@ import msgspec
 
 from labrys.checkers.kinds import CRASH, VIOLATION
 from labrys.checkers.verdict import Verdict
-from labrys.control.base.forking import Died, _Pool
+from labrys.control.base.forking import Died, Pool
 from labrys.control.base.interruption import Interruption
 from labrys.control.errors import UsageError
 from labrys.control.experiments.causes.strikes import Strike, strikes_of
@@ -100,7 +100,7 @@ class Runner:
         self._hasty_s = _FINAL_S if failure.checker in _SURE_AT_ONCE else math.inf
         self._player = Player(runs_dir) if player is None else player.in_folder(runs_dir)
         self._is_worker = player is not None
-        self._pool = _Pool(self._try, jobs)
+        self._pool = Pool(self._try, jobs)
         self._tried: dict[bytes, Tried] = {}
         self.work = 0
         """The work of all runs so far."""
@@ -157,7 +157,7 @@ class Runner:
         If another violation then ends the run before the failure shows, the run goes on to its end
         instead. Raises Over when stopped.
         """
-        is_whole = not self.is_cut and self.failed.spec()._is_listed
+        is_whole = not self.is_cut and self.failed.spec().is_listed
         endings = [False] if self._to_the_end else []
         if not is_whole:
             endings.append(self._to_the_end)

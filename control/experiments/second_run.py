@@ -7,7 +7,7 @@ from typing import NamedTuple
 from labrys.control.base.interruption import Interruption
 from labrys.control.base.temporary import temporary_folder
 from labrys.control.experiments.player import Player
-from labrys.control.experiments.replay.replay import _difference, ended_early
+from labrys.control.experiments.replay.replay import difference_between, ended_early
 from labrys.control.run.lifecycle import Outcome
 from labrys.control.store.files.digests import DIGESTS
 from labrys.control.store.run_directory import RunDirectory
@@ -43,7 +43,7 @@ def repetition_of(
     with from_nothing(run, stop, to_the_end=goes_on, is_judged=False) as again:
         if again.results["interrupted"]:
             return Repetition()
-        difference = _difference(run, again.run)
+        difference = difference_between(run, again.run)
     return Repetition(difference is None, difference)
 
 

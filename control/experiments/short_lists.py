@@ -157,7 +157,7 @@ def _first_violation(scenario: Scenario, history: History) -> int | None:
     number = 0
     for op in history.ops:
         if not op.is_client and (moves.number_of(op) or op.f == PHASE):
-            onlooker._look_now()
+            onlooker.look_now()
             if onlooker.violation is not None:
                 return max(number, 1)  # it may even have shown before the first move
             if op.value == HEAL:

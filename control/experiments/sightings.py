@@ -57,7 +57,7 @@ def first_finding(
         return None
     if history is None:
         named = {op for each in findings for op in each.ops}
-        history = run._from_events(lambda events: events.named_in_phases(named))
+        history = run.from_events(lambda events: events.named_in_phases(named))
     ended_s = partial(shown_s, run, results, history)
     first = min(findings, key=ended_s)
     ops = tuple(sorted({*first.ops, *first.data.get("alone", ())}))

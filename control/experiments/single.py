@@ -52,7 +52,7 @@ def run_and_print(
     scenario = Scenario.of(spec)
     if leave_cluster:
         _assert_can_leave(scenario.backend)
-    _prepare(scenario, say)
+    prepare(scenario, say)
     if scenario.backend.uses_namespaces:
         from labrys.control.environments.netns import enter
 
@@ -82,14 +82,14 @@ def run_and_print(
             outcome = searched_around(outcome, spec, runs_dir, interruption, say_beside)
             outcome.run.call_latest()
     if as_json:
-        click.echo(msgspec.json.encode(_facts(outcome.run, outcome.results, outcome.exit_code)))
+        click.echo(msgspec.json.encode(json_facts(outcome.run, outcome.results, outcome.exit_code)))
     else:
         # click leaves the colours out wherever the output is not a terminal.
         click.echo(conclusion(outcome.run, outcome.results, rerun_said=again, color=True))
     return outcome.exit_code
 
 
-def _facts(run: RunDirectory, results: Mapping[str, Any], code: int) -> dict[str, Any]:
+def json_facts(run: RunDirectory, results: Mapping[str, Any], code: int) -> dict[str, Any]:
     """Return what `--json` prints about a run."""
     return {
         "path": str(run.path),
@@ -110,7 +110,7 @@ def _assert_can_leave(backend: Backend) -> None:
         raise UsageError(f"--leave-cluster: {nodes} stop when labrys exits; {fix}")
 
 
-def _prepare(scenario: Scenario, say: Callable[[str], None]) -> None:
+def prepare(scenario: Scenario, say: Callable[[str], None]) -> None:
     """Download what the system needs, or refuse containers that cannot be used."""
     spec = scenario.spec
     if scenario.backend.is_simulated:

@@ -8,7 +8,7 @@ from itertools import takewhile
 from pathlib import Path
 from typing import Any, Final, Generic, TypeVar
 
-from labrys.control.base.forking import Died, _Pool
+from labrys.control.base.forking import Died, Pool
 from labrys.control.base.interruption import Interruption
 from labrys.control.experiments.own_errors import told_by_line
 from labrys.control.experiments.player import Player
@@ -36,7 +36,7 @@ class Workers(Generic[_R]):
         """`play` runs one seed."""
         self._play, self._interruption, self._stop = play, interruption, SharedStop()
         self._player = Player(runs_dir)  # Each worker's copy has snapshots that end with it.
-        self._pool = _Pool(self._serve, jobs, on_own_cores=on_own_cores)
+        self._pool = Pool(self._serve, jobs, on_own_cores=on_own_cores)
 
     def play(self, seeds: Iterable[int], stop: threading.Event) -> Iterator[_R | Died[int]]:
         """Yield the results of the seeds as they end.

@@ -12,7 +12,7 @@ def as_written(spec: Spec) -> Spec:
     """
     if is_control(spec):
         return spec
-    return resolve(msgspec.to_builtins(spec) | {"regression": spec._is_listed})
+    return resolve(msgspec.to_builtins(spec) | {"regression": spec.is_listed})
 
 
 def is_control(spec: Spec) -> bool:

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from types import FrameType
 from typing import Final
 
-from labrys.checkers.budget import _Overdue
+from labrys.checkers.budget import Overdue
 from labrys.checkers.verdict import Cause, CheckResult, Verdict
 
 _GRACE_S: Final = 0.5
@@ -22,9 +22,9 @@ _AT_ONCE_S: Final = 0.001
 
 @contextmanager
 def deadline(seconds: float) -> Iterator[None]:
-    """Raise `_Overdue` in this block shortly after so many seconds. Only in the main thread."""
+    """Raise `Overdue` in this block shortly after so many seconds. Only in the main thread."""
     if seconds <= -_GRACE_S:
-        raise _Overdue
+        raise Overdue
     theirs_s, interval_s = signal.getitimer(signal.ITIMER_REAL)
     is_main = threading.current_thread() is threading.main_thread()
     if not is_main or 0 < theirs_s <= seconds + _GRACE_S or seconds > threading.TIMEOUT_MAX / 2:
@@ -37,7 +37,7 @@ def deadline(seconds: float) -> Iterator[None]:
         if not has_rung:
             has_rung = True
             signal.setitimer(signal.ITIMER_REAL, _GRACE_S)
-        raise _Overdue
+        raise Overdue
 
     began = time.monotonic()
     before = signal.signal(signal.SIGALRM, ring)

@@ -20,7 +20,7 @@ from labrys.control.environments.base import Output, output
 from labrys.control.environments.node_variables import for_node
 from labrys.control.environments.process import State
 from labrys.control.environments.scripts import run_script
-from labrys.control.environments.supervisor import Launch, _ShellSupervisor
+from labrys.control.environments.supervisor import Launch, ShellSupervisor
 from labrys.control.environments.view.folders import Folders, gathered
 from labrys.control.environments.view.landlock import Landlock
 from labrys.control.environments.view.view import Keeper, View, starting_here, with_remark
@@ -284,7 +284,7 @@ class LocalEnvironment:
                         self._say(f"{node}: {line.decode(errors='replace')}")
 
 
-class _PipedSupervisor(_ShellSupervisor):
+class _PipedSupervisor(ShellSupervisor):
     """Gives each process its pipes. Its last lines reach the log before the record of its end."""
 
     def __init__(self, env: LocalEnvironment) -> None:
@@ -301,8 +301,8 @@ class _PipedSupervisor(_ShellSupervisor):
         if signal in (SIGKILL, SIGTERM):
             self._disconnect(node)
 
-    def _stop(self, node: str) -> int | None:
-        code = super()._stop(node)
+    def stop(self, node: str) -> int | None:
+        code = super().stop(node)
         self._disconnect(node)
         return code
 

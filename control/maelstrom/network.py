@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from labrys.control.errors import MachineError
-from labrys.control.nemesis.network.net import Counters, Delay, Mute, Rule, _Double, _Shuffle
+from labrys.control.nemesis.network.net import Counters, Delay, Double, Mute, Rule, Shuffle
 from labrys.control.sim.base_environment import nodes_by_host
 from labrys.control.sim.network import BaseNetwork
 from labrys.control.sim.simulator import MS_NS, World
@@ -17,7 +17,7 @@ _TRANSIT_NS: Final = (50_000, 300_000)
 
 @dataclass(slots=True)
 class _Hits:
-    rule: _Double | _Shuffle
+    rule: Double | Shuffle
     count: int = 0
 
 
@@ -47,8 +47,8 @@ class MessageNetwork(BaseNetwork):
 
     def arrivals_ns(self, sender: str, target: str, line: bytes) -> Sequence[int]:
         """Return the times at which a message arrives that is sent now; none if it is lost."""
-        if sender in self._muted and _is_muted(self._muted[sender], target, line):
-            self._mute_counts[sender] += 1
+        if sender in self.muted and _is_muted(self.muted[sender], target, line):
+            self.mute_counts[sender] += 1
             return ()
         at_ns, may_overtake = self.world.now_ns, False
         are_peers = sender != target and sender in self._peers and target in self._peers
@@ -65,7 +65,7 @@ class MessageNetwork(BaseNetwork):
             at_ns += self._standing_ns()
             may_overtake |= self._dist != "constant"
         if not self._is_real:
-            at_ns += self._rng.randrange(*_TRANSIT_NS)
+            at_ns += self.rng.randrange(*_TRANSIT_NS)
         way = sender, target
         if not may_overtake:
             at_ns = self._last_ns[way] = max(at_ns, self._last_ns.get(way, 0))
@@ -73,28 +73,28 @@ class MessageNetwork(BaseNetwork):
 
     def _out_of_order(self, way: tuple[str, str], at_ns: int) -> Sequence[int]:
         """Return the times of a message that may be held back, and of its copy."""
-        if (shuffled := self._hits.get((way[1], _Shuffle.kind))) is not None:
+        if (shuffled := self._hits.get((way[1], Shuffle.kind))) is not None:
             at_ns += self._later_ns(shuffled.rule) or 0
             shuffled.count += at_ns < self._held_ns.get(way, 0)
             self._held_ns[way] = max(at_ns, self._held_ns.get(way, 0))
-        doubled = self._hits.get((way[1], _Double.kind))
+        doubled = self._hits.get((way[1], Double.kind))
         if doubled is None or (later_ns := self._later_ns(doubled.rule)) is None:
             return (at_ns,)
         doubled.count += 1
         return at_ns, at_ns + later_ns
 
-    def _later_ns(self, rule: _Double | _Shuffle) -> int | None:
+    def _later_ns(self, rule: Double | Shuffle) -> int | None:
         """Draw whether a rule hits a message, and for how long."""
-        if self._rng.random() * 100 >= rule.percent:
+        if self.rng.random() * 100 >= rule.percent:
             return None
-        return round(self._rng.uniform(0, rule.within_ms * MS_NS))
+        return round(self.rng.uniform(0, rule.within_ms * MS_NS))
 
     def _standing_ns(self) -> int:
         match self._dist:
             case "uniform":
-                return round(self._rng.uniform(0, 2 * self._mean_ns))
+                return round(self.rng.uniform(0, 2 * self._mean_ns))
             case "exponential":
-                return round(self._rng.expovariate(1 / self._mean_ns))
+                return round(self.rng.expovariate(1 / self._mean_ns))
         return round(self._mean_ns)
 
     def prepare(self, kind: str) -> dict[str, str]:
@@ -112,7 +112,7 @@ class MessageNetwork(BaseNetwork):
         super().impair(node, rule)
         if isinstance(rule, Delay) and rule.may_reorder:
             self._reordering.add(node)
-        elif isinstance(rule, _Double | _Shuffle):
+        elif isinstance(rule, Double | Shuffle):
             self._hits[node, rule.kind] = _Hits(rule)
 
     def clear(self, node: str, kind: str) -> Counters:

@@ -59,10 +59,10 @@ class Pipes:
     def turn(self) -> Iterator[None]:
         """Let the caller alone use the world, at the present time; then do what is due."""
         with self._lock:
-            self._world._run_until(self._clock_ns())
+            self._world.run_until(self._clock_ns())
             yield
             self._catch_up()
-            if self._world._next_ns() < self._wakes_ns and not self._is_closed:
+            if self._world.next_ns() < self._wakes_ns and not self._is_closed:
                 self._wakes_ns = 0
                 with suppress(BlockingIOError):
                     os.write(self._rope, b"\0")
@@ -124,12 +124,12 @@ class Pipes:
         try:
             while not self._is_closed:
                 with self._lock:
-                    self._world._run_until(self._clock_ns())
+                    self._world.run_until(self._clock_ns())
                     for file, _ in ready:
                         self._handle(file)
                     self._catch_up()
                     now_ns = self._clock_ns()
-                    wait_s = min(max(self._world._next_ns() - now_ns, 0) / SECOND_NS, _IDLE_S)
+                    wait_s = min(max(self._world.next_ns() - now_ns, 0) / SECOND_NS, _IDLE_S)
                     self._wakes_ns = now_ns + round(wait_s * SECOND_NS)
                 ready = self._poll.poll(wait_s)
         except Exception as error:
@@ -151,7 +151,7 @@ class Pipes:
                 self.disconnect(node)
 
     def _catch_up(self) -> None:
-        self._world._run_until(self._world.now_ns)
+        self._world.run_until(self._world.now_ns)
         while self._to_flush:
             node = self._to_flush.pop()
             if node in self._streams and not self._streams[node].is_full:

@@ -16,7 +16,7 @@ from labrys.control.errors import MachineError
 from labrys.control.maelstrom.first_requests import first_requests_of
 from labrys.control.maelstrom.launch import with_streams
 from labrys.control.maelstrom.router import Router
-from labrys.control.nemesis.nemesis import _OF_MESSAGES
+from labrys.control.nemesis.nemesis import OF_MESSAGES
 from labrys.control.sim.base_stage import BaseStage
 from labrys.control.sim.faults.registry import SIM_FAULTS
 from labrys.control.sim.native.guest import NativeGuest
@@ -49,16 +49,16 @@ class SimulatedStage(BaseStage):
         self._native = NativeGuest(scenario.spec, run_dir)
         self.env = _Environment(self, scenario, self._native, say, stop)
         self.system = scenario.system_on(self.env)
-        self.packages = scenario.faults_on(self.system, {**SIM_FAULTS, **_OF_MESSAGES})
+        self.packages = scenario.faults_on(self.system, {**SIM_FAULTS, **OF_MESSAGES})
 
     def versions(self) -> dict[str, str]:
         """See `Stage`."""
         return self._native.versions()
 
-    def _note_write(self, *, has_succeeded: bool) -> None:
+    def note_write(self, *, has_succeeded: bool) -> None:
         self._native.note_write(self.world.now_ns, has_succeeded=has_succeeded)
 
-    def _end_delays(self) -> None:
+    def end_delays(self) -> None:
         self._native.end_delays()
 
 
@@ -120,7 +120,7 @@ class _Environment(OwnEnvironment):
         if self._settings.log_stderr:
             process.on_line = lambda line: self._say(f"{node}: {line}")
         machine.on_flood = partial(router.give_in, node)
-        router.listener = self.world._tracer
+        router.listener = self.world.tracer
         router.begin_life(node)
 
     def collect_logs(self, node: str, into: Path) -> None:

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labrys.checkers.op import NEMESIS, Op, OpType
-from labrys.control.clients.interpreter import _completed
+from labrys.control.clients.interpreter import completed
 from labrys.control.clients.worker import ByNemesis
 from labrys.control.moves.nodes import World
 from labrys.control.nemesis.events.background import Background
@@ -16,8 +16,8 @@ class Injector:
 
     def __init__(self, world: World, nemesis: Nemesis, record: Callable[[Op], Op]) -> None:
         self._world, self._nemesis, self._record = world, nemesis, record
-        self.packages = {package.kind: package for package in nemesis._packages}
-        self.late = nemesis._late
+        self.packages = {package.kind: package for package in nemesis.packages}
+        self.late = nemesis.late
         """The kinds that only running nodes can undo."""
         self.move = 0
         """The number of the current move."""
@@ -44,28 +44,28 @@ class Injector:
                 self._invoke(kind, package.stop_f, None, {})
                 if background is not None and background.result and background.result.bit:
                     self.effective.add(kind)
-                if kind in self.late and self._nemesis._active.of(kind):
+                if kind in self.late and self._nemesis.active.of(kind):
                     self.in_force[kind] = True  # perhaps it needs a node that is away
 
     def carry_out(self, op: Op) -> None:
         """Begin or end a command, which never counts as `in_force`."""
-        package = self._nemesis._by_f[op.f]
+        package = self._nemesis.by_f[op.f]
         move = {"move": self.move} if op.f == package.start_f else {}
         self._invoke(package.kind, op.f, move | op.value, {})
 
     def background(self, kind: str) -> Background | None:
         """Return the active fault of this kind if it was started in the background."""
-        return self._nemesis._in_background.get((kind, 0))
+        return self._nemesis.in_background.get((kind, 0))
 
     def _invoke(
         self, kind: str, f: str, plan: dict[str, Any] | None, at: Mapping[str, Any]
     ) -> Mapping[str, Any]:
         op = self._record(Op(OpType.INFO, NEMESIS, f, time=self._world.now_ns, value=plan))
         with self._world.outside():
-            done, error = ByNemesis(lambda op: self._nemesis._invoke(op, at))(op)
+            done, error = ByNemesis(lambda op: self._nemesis.invoke_at(op, at))(op)
         self.errors += filter(None, [error])
         facts: Mapping[str, Any] = done.value or {}
         if facts.get("bit") and not facts.get("no_leader"):
             self.effective.add(kind)
-        self._record(_completed(op, done, self._world.now_ns))
+        self._record(completed(op, done, self._world.now_ns))
         return facts

@@ -12,9 +12,9 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from labrys.checkers.op import Op, OpType
-from labrys.checkers.run.errors import _is_answer
+from labrys.checkers.run.errors import is_answer
 from labrys.checkers.run.stats import OK_MIN
-from labrys.control.clients.interpreter import _completed, _past_deadline
+from labrys.control.clients.interpreter import completed, past_deadline
 from labrys.control.clients.worker import ByClient
 from labrys.control.moves.latency import Latency
 from labrys.control.moves.nodes import SECOND_NS, Nodes
@@ -270,16 +270,16 @@ class Load:
     def _expire(self, worker: int, flight: _Flight) -> None:
         if self._flights.get(worker) is flight:
             connection, _ = self._connections.pop(worker)
-            self._end(worker, _past_deadline(flight.op, self._world.now_ns, connection))
+            self._end(worker, past_deadline(flight.op, self._world.now_ns, connection))
             if self._world.is_real:  # A transaction would keep its locks until it ends.
                 self._world.spawn(partial(self._close, connection), worker)
 
     def _end(self, worker: int, outcome: Op) -> None:
         flight = self._flights.pop(worker)
-        completion = self._wiring.record(_completed(flight.op, outcome, self._world.now_ns))
+        completion = self._wiring.record(completed(flight.op, outcome, self._world.now_ns))
         self._tell_end(completion)
         f = completion.f
-        self._is_answered[f] = self._is_answered.get(f, False) or _is_answer(completion)
+        self._is_answered[f] = self._is_answered.get(f, False) or is_answer(completion)
         self._oks += completion.type is OpType.OK
         if flight.move == self._move and worker not in self._outwaiting:
             self._count(flight, completion)
@@ -289,7 +289,7 @@ class Load:
     def _count(self, flight: _Flight, completion: Op) -> None:
         node = str(flight.op.node)
         self.open[node] -= 1
-        if not _is_answer(completion):
+        if not is_answer(completion):
             self.server = None if self.server == node else self.server
             return
         self.server, self._answered = node, flight.op.index

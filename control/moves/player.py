@@ -77,7 +77,7 @@ class Player:
         self._held = Held(self._faults, self._members)
         self._load = Load(scenario, nodes, wiring)
         self._watcher = Watcher(nodes, self._members, self._is_behind)
-        commands = nemesis._commands(scenario.spec.fault_kinds)
+        commands = nemesis.commands(scenario.spec.fault_kinds)
         self._commanding = Commanding(world, self._faults, self._load, commands)
         self._asking = (RealAsking if world.is_real else Asking)(
             world,
@@ -140,7 +140,7 @@ class Player:
         if not isinstance(self._scenario.spec.moves, int):
             return
         faults = self._faults
-        owed = [kind for kind, package in faults.packages.items() if not package._is_optional]
+        owed = [kind for kind, package in faults.packages.items() if not package.is_optional]
         for turn in range(EXTRA_ROUNDS):
             if faults.in_force.keys() - faults.effective:  # the undo tells whether they had one
                 self._undo_all()

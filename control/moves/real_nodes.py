@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 from typing import Final
 
 from labrys.control.environments.process import State
-from labrys.control.environments.supervisor import _Life, supervisor_of
+from labrys.control.environments.supervisor import Life, supervisor_of
 from labrys.control.errors import ClusterError
 from labrys.control.moves.nodes import SECOND_NS
 from labrys.control.moves.real_world import RealWorld
@@ -51,7 +51,7 @@ class RealNodes:
         self._gates = gates
         self._parts = {node: part for part in parts_of(system) for node in part.nodes}
         self._processes = {node: _Process(node, gates) for node in self._parts}
-        self._lives: dict[str, _Life] = {}
+        self._lives: dict[str, Life] = {}
         self._looked_ns = self._starts = 0
         """When it last asked for those, and how many starts had been requested by then."""
         self._watcher: Watcher | None = None
@@ -201,7 +201,7 @@ class RealNodes:
     def _look(self) -> None:
         """Find out which programs run, and which are new. A frozen node stays as it was."""
 
-        def life(node: str) -> _Life:
+        def life(node: str) -> Life:
             part = self._parts[node]
             return supervisor_of(part.env, part.process_name).life(node)
 

@@ -87,9 +87,9 @@ class ActiveFaults:
     @contextmanager
     def applying(self, fault: ActiveFault) -> Iterator[None]:
         """Make way for a fault, which the block applies and records."""
-        package, nodes = fault.package, {*fault.package._acts_on(fault.planned)}
+        package, nodes = fault.package, {*fault.package.acts_on(fault.planned)}
         with self._thawed(package, nodes):
-            if package._is_one_per_node:
+            if package.is_one_per_node:
                 for older in self._others(package, fault.lane):
                     self._suspend(older, nodes, package.kind)
             if not isinstance(package, Pause):
@@ -116,7 +116,7 @@ class ActiveFaults:
             node
             for node in fault.planned.targets
             if supervisor is not None and supervisor.is_watched(node)
-            if not self.down.is_kept(node, package.kind) and node not in self._frozen_nodes()
+            if not self.down.is_kept(node, package.kind) and node not in self.frozen_nodes()
         ]
         if isinstance(package, ProcessFault):
             return any(outcome.observed.get(node, {}).get("before") == State.DEAD for node in nodes)
@@ -135,12 +135,12 @@ class ActiveFaults:
             return
         spared = self._spared(package, lane)
         nodes = {node for fault in self.of(package.kind, lane) for node in fault.held}
-        with self._thawed(package, nodes if package._needs_undo and resumes else set()):
+        with self._thawed(package, nodes if package.needs_undo and resumes else set()):
             with self._beside_others(package, lane, spared):
                 yield
-            if package._is_one_per_node and resumes and not self.of(package.kind, lane):
+            if package.is_one_per_node and resumes and not self.of(package.kind, lane):
                 for older in reversed(self.of(package.kind)):
-                    own = nodes.intersection(package._acts_on(older.planned))
+                    own = nodes.intersection(package.acts_on(older.planned))
                     self._resume(older, own)
                     nodes -= own
             if not isinstance(package, Pause):
@@ -153,7 +153,7 @@ class ActiveFaults:
             fault.held = fault.held & outcome.errors.keys()
         shared = self._spared(last.package, last.lane)
         # An undo has seen nothing on the nodes that it has spared.
-        if outcome.bit or shared.isdisjoint(last.package._acts_on(last.planned)):
+        if outcome.bit or shared.isdisjoint(last.package.acts_on(last.planned)):
             self._record_evidence(last, outcome)
         if outcome.errors:
             self.record(last, FaultStage.FAILED, error=error_text(outcome.errors))
@@ -191,21 +191,21 @@ class ActiveFaults:
     def _set_aside(self, package: FaultPackage, lane: int | None) -> None:
         """Keep the nodes of the latest fault down under its own name, if another lane acts now."""
         faults = self.of(package.kind)
-        if faults and lane not in (None, faults[-1].lane) and not package._is_one_per_node:
+        if faults and lane not in (None, faults[-1].lane) and not package.is_one_per_node:
             self.down.hand_over(package.kind, _name_of(faults[-1]))
 
     def _beside_others(
         self, package: FaultPackage, lane: int | None, spared: Collection[str] = ()
     ) -> AbstractContextManager[None]:
         others = [fault.planned for fault in self._others(package, lane)]
-        return package._beside(others, frozen=self._frozen_nodes(package), spared=spared)
+        return package.beside(others, frozen=self.frozen_nodes(package), spared=spared)
 
     # ---- interruptions ------------------------------------------------------------------------
 
     def _freezes(self, beside: FaultPackage | None) -> list[ActiveFault]:
         return [fault for fault in self if fault.package.bars_undo and fault.package is not beside]
 
-    def _frozen_nodes(self, beside: FaultPackage | None = None) -> set[str]:
+    def frozen_nodes(self, beside: FaultPackage | None = None) -> set[str]:
         return {node for freeze in self._freezes(beside) for node in freeze.held}
 
     @contextmanager
@@ -225,7 +225,7 @@ class ActiveFaults:
         if not (nodes := nodes & fault.held):
             return
         package = fault.package
-        with package._beside((), spared={*package.env.nodes} - nodes):
+        with package.beside((), spared={*package.env.nodes} - nodes):
             outcome = package.undo()
         fault.held = fault.held - (nodes - outcome.errors.keys())
         self._record_change(fault, nodes, outcome, {ENDED_BY: by})
@@ -255,7 +255,7 @@ class ActiveFaults:
         """Look for paused processes that a step has ended without keeping their nodes down."""
         for pause in self._by_kind.get(Pause.kind, ()):
             if not pause.planned.plan.get("thread"):
-                nodes = sorted(pause.held - self._frozen_nodes())
+                nodes = sorted(pause.held - self.frozen_nodes())
                 states, _ = each(nodes, pause.package.system.state, in_parallel=False)
                 for node, state in states.items():
                     if state is not State.STOPPED:
@@ -266,7 +266,7 @@ class ActiveFaults:
         with self._lock:
             for pause in self._by_kind.get(Pause.kind, ()):
                 # A restart storm also tries to kill on frozen nodes, where it cannot.
-                if node in pause.held - self._frozen_nodes():
+                if node in pause.held - self.frozen_nodes():
                     pause.held = pause.held - {node}
                     self._record_change(pause, [node], Outcome(), {ENDED_BY: by})
                     if not pause.held:

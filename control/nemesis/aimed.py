@@ -11,8 +11,8 @@ from labrys.control.nemesis.package import (
     FaultPackage,
     Options,
     Planned,
-    _leading_roles,
     deal,
+    leading_roles,
     only,
 )
 from labrys.control.nemesis.targets import nodes as targets
@@ -96,7 +96,7 @@ class AimedFault(TargetedFault):
         """See `FaultPackage`; also for a target that lies wholly in such roles."""
         roles: Mapping[str, Role] = system.roles if issubclass(system, Stack) else {}
         spared = {name: "runs only once" for name, role in roles.items() if role.once}
-        spared |= cls._out_of_reach(system)
+        spared |= cls.out_of_reach(system)
         for target in given.get("targets") or () if spared else ():
             words = target if isinstance(target, list | tuple) else [target]
             hit = [target_words.role_in(str(word)) for word in words]
@@ -113,10 +113,10 @@ class AimedFault(TargetedFault):
         ]
         named = [(target,) for target in wanted if target not in targets.ALL_TARGETS]
         usual = only(GROUPS, [target for target in wanted if isinstance(target, str)])
-        leading = _leading_roles(type(system))
+        leading = leading_roles(type(system))
         drawn = target_words.for_each_role(usual, env.nodes, leading)
-        spared = self._spared(type(system))
-        left_out = {*spared, *self._out_of_reach(type(system))}
+        spared = self.spared(type(system))
+        left_out = {*spared, *self.out_of_reach(type(system))}
         others = tuple(role for role in by_role(env.nodes) if role not in spared)
         useful = [
             tuple(
@@ -138,5 +138,5 @@ class AimedFault(TargetedFault):
         """Return the target nodes, and the value that this fault draws."""
         plan = super().plan(turn, seed)
         if (name := self._drawn_option) is not None:
-            plan[name] = random.Random(f"{seed}/{name}/{turn}").choice(getattr(self._options, name))
+            plan[name] = random.Random(f"{seed}/{name}/{turn}").choice(getattr(self.options, name))
         return plan

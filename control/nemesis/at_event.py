@@ -14,16 +14,16 @@ class EventFault(WaitingFault, AimedFault):
     """A fault that is injected at a time or at an event."""
 
     options_type: ClassVar[type[EventOptions]] = EventOptions
-    _options: EventOptions
+    options: EventOptions
 
     def __init__(self, env: Environment, system: System, options: AimedOptions) -> None:
         super().__init__(env, system, options)
-        self._options = options if isinstance(options, EventOptions) else EventOptions()
+        self.options = options if isinstance(options, EventOptions) else EventOptions()
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the target, and the event if there is one."""
         return super().plan(turn, seed) | self._draw_event(turn, seed)
 
-    def _last_calls_s(self) -> Mapping[str, float]:
+    def last_calls_s(self) -> Mapping[str, float]:
         """Return when each node last sent a request to another node, if labrys can see that."""
-        return self._watches[CALL].last_seen_s() if CALL in self._watches else {}
+        return self.watches[CALL].last_seen_s() if CALL in self.watches else {}

@@ -148,7 +148,7 @@ def grudge_text(grudge: Mapping[str, Any], nodes: Sequence[str]) -> str:
     return "; ".join(f"{node} drops {','.join(sorted(drops[node]))}" for node in sorted(drops))
 
 
-def _sides_text(grudge: Mapping[str, Any], nodes: Sequence[str]) -> str | None:
+def sides_text(grudge: Mapping[str, Any], nodes: Sequence[str]) -> str | None:
     """Return the sides of a partition, or None if it does not split the nodes cleanly."""
     text = grudge_text(grudge, nodes)
     return text if " | " in text else None

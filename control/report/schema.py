@@ -212,7 +212,7 @@ class LogData(msgspec.Struct, frozen=True):
     text: list[str]
 
 
-class _Resources(msgspec.Struct, frozen=True):
+class Resources(msgspec.Struct, frozen=True):
     """The samples of one node, as columns of one length. None means unknown or down."""
 
     node: str
@@ -287,4 +287,4 @@ class ReportData(msgspec.Struct, frozen=True):
     """Where the time axis begins: most of the set-up lies before it."""
     set_up: int = 0
     """How long the set-up took, which all times include."""
-    _resources: list[_Resources] = msgspec.field(default_factory=list, name="resources")
+    _resources: list[Resources] = msgspec.field(default_factory=list, name="resources")

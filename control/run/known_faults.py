@@ -19,7 +19,7 @@ from labrys.control.base.fingerprint import fingerprint
 from labrys.control.environments.backends import backend_of
 from labrys.control.environments.scripts import search_path
 from labrys.control.errors import LabrysError
-from labrys.control.nemesis.ledger import _GATES
+from labrys.control.nemesis.ledger import GATES
 from labrys.control.nemesis.nemesis import PACKAGES, possible
 from labrys.control.run.fault_trial import try_faults
 from labrys.control.store.run_directory import write_atomically
@@ -40,13 +40,13 @@ def obstacles_of_faults(env: str, hosts: Sequence[str]) -> Mapping[str, str | No
     """Return the same as `try_faults`. The same trial also tries the gates."""
     if backend_of(env).uses_hosts:  # labrys would not notice if they had changed.
         return try_faults(env, hosts)
-    found = _obstacles(env, [*PACKAGES, *[_GATES] * backend_of(env).has_gates])
+    found = _obstacles(env, [*PACKAGES, *[GATES] * backend_of(env).has_gates])
     return {kind: found[kind] for kind in PACKAGES}
 
 
 def obstacle_of_gates(env: str) -> str | None:
     """Return why the gates of an environment do not work on this machine, or None."""
-    return _obstacles(env, [_GATES])[_GATES]
+    return _obstacles(env, [GATES])[GATES]
 
 
 def _obstacles(env: str, kinds: Collection[str]) -> dict[str, str | None]:
@@ -54,7 +54,7 @@ def _obstacles(env: str, kinds: Collection[str]) -> dict[str, str | None]:
     with suppress(OSError, msgspec.DecodeError):
         known = msgspec.json.decode(file.read_bytes(), type=_Known)
         worked = known.kinds if known.setting == setting else []
-    found = dict.fromkeys(kinds) | possible([kind for kind in kinds if kind != _GATES], env)[1]
+    found = dict.fromkeys(kinds) | possible([kind for kind in kinds if kind != GATES], env)[1]
     if due := [kind for kind in kinds if kind not in worked and found[kind] is None]:
         found |= try_faults(env, kinds=due)
         worked += [kind for kind in due if found[kind] is None]
@@ -87,5 +87,5 @@ def _of_engine() -> list[object]:
     from labrys.control.environments.docker import engine, node_image
 
     with closing(engine.connect()) as client:
-        info, image = client.info(), client.images.get(node_image._tag())
+        info, image = client.info(), client.images.get(node_image.image_tag())
     return [image.id, *map(info.get, ("ID", "ServerVersion", "SecurityOptions", "DefaultRuntime"))]

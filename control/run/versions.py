@@ -44,16 +44,16 @@ def changes(before: Mapping[str, Any], after: Mapping[str, Any]) -> str:
     return _in_words(before.get("versions"), _of_versions(before, after))
 
 
-def _why(before: RunDirectory, after: RunDirectory) -> str:
+def why(before: RunDirectory, after: RunDirectory) -> str:
     """Say what differs between all that two runs depend on."""
-    found = _changed(before, after)
+    found = changed_between(before, after)
     old, new = read_tested(before.path), read_tested(after.path)
     if not found and old and new and old.project != new.project:  # a program may look at that
         found = [(f"only the project's location ({old.project}, now {new.project})")]
     return _in_words((before.read_results() or {}).get("versions"), found)
 
 
-def _changed(before: RunDirectory, after: RunDirectory) -> list[str]:
+def changed_between(before: RunDirectory, after: RunDirectory) -> list[str]:
     """Return what differs between two runs beside their specs, the user's code first."""
     old, new = read_tested(before.path), read_tested(after.path)
     was, now = before.read_results() or {}, after.read_results() or {}
@@ -64,7 +64,7 @@ def _changed(before: RunDirectory, after: RunDirectory) -> list[str]:
     return list(dict.fromkeys([*own, *_of_versions(was, now)]))  # a program may be in both
 
 
-def _installs_differ(before: RunDirectory, after: RunDirectory) -> bool:
+def installs_differ(before: RunDirectory, after: RunDirectory) -> bool:
     """Whether `install` gave the nodes different files, although it had the same inputs."""
     was, now = ((run.read_results() or {}).get("versions") or {} for run in (before, after))
     old, new = read_tested(before.path), read_tested(after.path)
@@ -74,23 +74,23 @@ def _installs_differ(before: RunDirectory, after: RunDirectory) -> bool:
     return len(checksums) > 1 and all(checksums)
 
 
-def _changed_here(run: RunDirectory) -> list[str]:
+def changed_here(run: RunDirectory) -> list[str]:
     """Return what differs from a run now, as far as that shows without another one."""
     own: list[str] = []
     if (old := read_tested(run.path)) is not None:
-        own += _of_tested(old, record_of(run.path, run.spec(), run._files_now().values()))
+        own += _of_tested(old, record_of(run.path, run.spec(), run.files_now().values()))
     was = _without_nodes(run.read_results() or {})
     return [*own, *_of_versions(was, {"versions": versions()})]
 
 
-def _listed(found: Sequence[str]) -> str:
+def listed(found: Sequence[str]) -> str:
     more = len(found) - _NAMED_MAX
     return ", ".join([*found[:_NAMED_MAX], *([f"{more} more packages or files"] * (more > 0))])
 
 
 def _in_words(old: Mapping[str, str] | None, found: Sequence[str]) -> str:
     if found:
-        return f"Changed since then: {_listed(found)}"
+        return f"Changed since then: {listed(found)}"
     if old is None:
         return "The run may have been recorded by another version of labrys."
     if "native kernel" in old:

@@ -40,10 +40,10 @@ class BaseEnvironment(ABC, Generic[_MachineT]):
         self.nodes = nodes
         self.network = network
         self.machines = {node: make_machine(node) for node in nodes}
-        self._started_at = started_at
+        self.started_at = started_at
         self._hosts = {node: host for host, node in network.nodes.items()}
 
-    def _all_machines(self) -> list[_MachineT]:
+    def all_machines(self) -> list[_MachineT]:
         """Return the machines of the nodes, and any others."""
         return [*self.machines.values()]
 
@@ -106,15 +106,15 @@ class BaseEnvironment(ABC, Generic[_MachineT]):
 
     def _write_log(self, machine: BaseMachine[Any], path: Path) -> None:
         with path.open("w") as file:
-            file.writelines(f"{line}\n" for line in self._log_lines(machine))
+            file.writelines(f"{line}\n" for line in self.log_lines(machine))
 
-    def _log_lines(self, machine: BaseMachine[Any]) -> Iterator[str]:
+    def log_lines(self, machine: BaseMachine[Any]) -> Iterator[str]:
         for at_ms, text in machine.log:
-            yield self._line_start(at_ms - EPOCH_MS) + text
+            yield self.line_start(at_ms - EPOCH_MS) + text
 
-    def _line_start(self, elapsed_ms: int) -> str:
+    def line_start(self, elapsed_ms: int) -> str:
         """Return the timestamp with which a stored line of this moment begins."""
-        at = self._started_at + timedelta(milliseconds=elapsed_ms)
+        at = self.started_at + timedelta(milliseconds=elapsed_ms)
         return f"{at.isoformat(timespec='milliseconds').replace('+00:00', 'Z')} "
 
     def destroy(self) -> None:

@@ -63,7 +63,7 @@ class Stoppable(Protocol):
         """Open a debugger, and return when that lets it continue. It has to have threads."""
 
     def _debug_start(self, session: Session) -> None:
-        """Let a debugger open before its first line. Only for `World._on_first_line`."""
+        """Let a debugger open before its first line. Only for `World.on_first_line`."""
 
 
 ProcessT = TypeVar("ProcessT", bound=Stoppable)
@@ -90,9 +90,9 @@ class BaseMachine(ABC, Generic[ProcessT]):
         self.log: list[tuple[int, str]] = []
         """(wall clock in ms, the rest of the line). This is the true time: by the clocks of the
         nodes, lines of several nodes could not be sorted."""
-        self._lives = 0
-        self._born_ns = self._born_at_ns = 0
-        self._during: set[str] = set()
+        self.lives = 0
+        self.born_ns = self._born_at_ns = 0
+        self.during: set[str] = set()
         """What goes on, for the record of an end."""
         self._stop_signal: int = SIGTERM
         self._grace_ns = GRACE_S * SECOND_NS
@@ -111,8 +111,8 @@ class BaseMachine(ABC, Generic[ProcessT]):
     def kill(self) -> None:
         """End the process at once."""
 
-    def _stop(self) -> int | None:
-        """Stop the process gracefully; see `Supervisor._stop`."""
+    def stop(self) -> int | None:
+        """Stop the process gracefully; see `Supervisor.stop`."""
         process, self._last_code = self.process, None
         if process is not None:
             self._last_code = KILLED
@@ -186,13 +186,13 @@ class BaseMachine(ABC, Generic[ProcessT]):
         """Write a line to the log."""
         self.log.append((EPOCH_MS + self.world.now_ns // MS_NS, text))
         if text != STARTED:
-            self._trace(Kind.LOG, text)
+            self.trace(Kind.LOG, text)
 
-    def _trace(self, kind: Kind, text: str = "") -> None:
-        if self.world._tracer is not None:
-            self.world._tracer.note(kind, self.name, text)
+    def trace(self, kind: Kind, text: str = "") -> None:
+        if self.world.tracer is not None:
+            self.world.tracer.note(kind, self.name, text)
 
-    def _inspect(self) -> Inspection:
+    def inspect(self) -> Inspection:
         """Return what the node is doing now. No time passes, and no thread runs.
 
         The Python guest creates objects to answer, which moves later ones to other addresses. So
@@ -206,31 +206,31 @@ class BaseMachine(ABC, Generic[ProcessT]):
         return Inspection(self.name, state, threads, tuple(process._connections()))
 
     def _begin_life(self) -> None:
-        self._lives += 1
-        self._born_ns = self.world.now_ns
-        self._born_at_ns = self.world.now_ns + self.world._skipped_ns
-        self._trace(Kind.START)
+        self.lives += 1
+        self.born_ns = self.world.now_ns
+        self._born_at_ns = self.world.now_ns + self.world.skipped_ns
+        self.trace(Kind.START)
 
-    def _age_ms(self) -> int:
-        return (self.world.now_ns - self._born_ns) // MS_NS
+    def age_ms(self) -> int:
+        return (self.world.now_ns - self.born_ns) // MS_NS
 
     def _uptime_ns(self) -> int:
         """Return the age of the process, including skipped time."""
-        return self.world.now_ns + self.world._skipped_ns - self._born_at_ns
+        return self.world.now_ns + self.world.skipped_ns - self._born_at_ns
 
-    def _waits_ns(self) -> list[int]:
+    def waits_ns(self) -> list[int]:
         """Return the time that is left on each pending timer, as far as they can be seen."""
         return []
 
     def _note_end(self, code: int | None) -> None:
         """Write to the log that the process has ended by itself."""
-        during = self._during
+        during = self.during
         if self._stopping is not None:
             self._last_code, during = code, {*during, STOPPING}
             self.world.set(self._stopping)
             if is_orderly(code, self._stop_signal):
                 return
-        self.write_text(End(self._lives, code, self._age_ms(), during).line())
+        self.write_text(End(self.lives, code, self.age_ms(), during).line())
 
     # ---- the disk, which each kind of machine has in its own way --------------------------------
 

@@ -34,7 +34,7 @@ _AGE_OFFSET_MS: Final = 20_000
 """When time is skipped, the clocks start this much after midnight. Timers with round periods then
 do not fire at a full minute, when quotas may be reset."""
 _IDLE_STEP_S: Final = 2.0
-_spectator: "ContextVar[Callable[[BaseStage], None]]" = ContextVar("spectator")
+SPECTATOR: "ContextVar[Callable[[BaseStage], None]]" = ContextVar("spectator")
 """Is called before the first step of a run, so that a replay can trace or stop it."""
 
 
@@ -50,9 +50,9 @@ class BaseStage:
         self._note_start()
         self.world = World(set_up.seed_of(spec))
         if spec.date is not None:
-            self.world._date_ms = calendar.timegm(spec.date.timetuple()) * 1000
+            self.world.date_ms = calendar.timegm(spec.date.timetuple()) * 1000
         if Age.kind in spec.fault_kinds:
-            self.world._date_ms = (self.world._date_ms or EPOCH_MS) + _AGE_OFFSET_MS
+            self.world.date_ms = (self.world.date_ms or EPOCH_MS) + _AGE_OFFSET_MS
         self._say = say
 
     def _note_start(self) -> None:
@@ -68,7 +68,7 @@ class BaseStage:
         threshold = gc.get_threshold()
         gc.set_threshold(COLLECT_EVERY, *threshold[1:])
         try:
-            if (spectator := _spectator.get(None)) is not None:
+            if (spectator := SPECTATOR.get(None)) is not None:
                 spectator(self)
             with fenced(self.world, {node: self.env.address(node) for node in self.env.nodes}):
                 yield
@@ -101,49 +101,49 @@ class BaseStage:
         found = (REACHED.search(line) for log in logs for _, line in log)
         return dict(Counter(state[1] for state in found if state is not None))
 
-    def _logs_so_far(self) -> dict[str, list[str]]:
+    def logs_so_far(self) -> dict[str, list[str]]:
         """See `Stage`."""
         env = simulated(self.env)
-        return {node: [*env._log_lines(machine)] for node, machine in env.machines.items()}
+        return {node: [*env.log_lines(machine)] for node, machine in env.machines.items()}
 
-    def _timers(self) -> dict[str, Any]:
+    def timers(self) -> dict[str, Any]:
         """See `Stage`. A timer was reached if the fault `age` skipped at least as much time."""
         machines, found = simulated(self.env).machines, {}
         for role, nodes in by_role(self.env.nodes).items():
-            waits_ns = (wait for node in nodes for wait in machines[node]._waits_ns())
+            waits_ns = (wait for node in nodes for wait in machines[node].waits_ns())
             if longest_ns := max((each for each in waits_ns if each in _TIMERS_NS), default=0):
                 found[role] = {
                     "longest_s": round(longest_ns / SECOND_NS, 1),
-                    "was_reached": longest_ns <= self.world._skipped_ns,
+                    "was_reached": longest_ns <= self.world.skipped_ns,
                 }
         return found
 
-    def _idle(self, seconds: float, events_max: float) -> float:
+    def idle(self, seconds: float, events_max: float) -> float:
         """See `Stage`."""
         world, waited_s = self.world, 0.0
-        last_event = world._planned + events_max
-        while waited_s < seconds and world._planned < last_event:
+        last_event = world.planned + events_max
+        while waited_s < seconds and world.planned < last_event:
             world.sleep(step_s := min(_IDLE_STEP_S, seconds - waited_s))
             waited_s += step_s
         return waited_s
 
-    def _retransmits_for_s(self) -> float:
+    def retransmits_for_s(self) -> float:
         """See `Stage`."""
         return math.inf
 
-    def _note_write(self, *, has_succeeded: bool) -> None:
+    def note_write(self, *, has_succeeded: bool) -> None:
         """See `Stage`."""
 
-    def _note_job(self, *, is_done: bool) -> None:
+    def note_job(self, *, is_done: bool) -> None:
         """See `Stage`."""
 
-    def _reseed(self, spec: Spec) -> None:
+    def reseed(self, spec: Spec) -> None:
         """See `Stage`."""
         self.world.seed = spec.seed or 0
-        simulated(self.env).network._rng = self.world.stream("network")
+        simulated(self.env).network.rng = self.world.stream("network")
 
-    def _end_delays(self) -> None:
+    def end_delays(self) -> None:
         """See `Stage`."""
 
-    def _needs_native(self) -> bool:
+    def needs_native(self) -> bool:
         return False

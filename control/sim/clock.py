@@ -54,7 +54,7 @@ class Clock:
         now_ns = int(self._world.now_ns * self._true_rate) + self._wall_off_ns
         if self._wrong:
             now_ns += self.wall_ahead_ns()
-        return (self._world._date_ms or EPOCH_MS) + now_ns // MS_NS
+        return (self._world.date_ms or EPOCH_MS) + now_ns // MS_NS
 
     def monotonic_ahead_ns(self) -> int:
         """Return how far faults have put the monotonic clock ahead."""
@@ -84,13 +84,13 @@ class Clock:
         self._settings += 1
         self._report_jump(self._settings)
 
-    def _skip(self, length_ns: int) -> None:
+    def skip(self, length_ns: int) -> None:
         """Let time pass on both clocks. That is not an error of the clock, so no undo resets it."""
         self._mono_ns += length_ns
         self._booted_ns += length_ns
         self._wall_off_ns += length_ns
 
-    def _watch(self, on_jump: Callable[[], None]) -> None:
+    def watch(self, on_jump: Callable[[], None]) -> None:
         """Call a function whenever the wall clock may have jumped, in place of the earlier one."""
         self._on_jump = on_jump
         self._settings += 1

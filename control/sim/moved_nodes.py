@@ -84,7 +84,7 @@ class SimulatedNodes:
 
     def lives(self, node: str) -> int:
         """See `Nodes`."""
-        return self._machines[node]._lives
+        return self._machines[node].lives
 
     def has_exited(self, node: str) -> bool:
         """See `Nodes`."""
@@ -92,14 +92,14 @@ class SimulatedNodes:
 
     def is_up(self, node: str) -> bool:
         """Whether its process was started before this moment."""
-        return self._machines[node]._born_ns < self.world.now_ns
+        return self._machines[node].born_ns < self.world.now_ns
 
     def await_start(self, node: str, within_ns: int) -> None:
         """Asking costs a simulated program no time."""
 
     def can_tear(self, node: str, name: str) -> bool:
         """See `Nodes`."""
-        return cast(OwnMachine, self._machines[node])._can_tear(name)
+        return cast(OwnMachine, self._machines[node]).can_tear(name)
 
     def is_flushed(self, node: str) -> bool:
         """See `Nodes`."""
@@ -115,7 +115,7 @@ class SimulatedNodes:
     def connect(self, watcher: Watcher, members: Sequence[str]) -> None:
         """See `Nodes`."""
         self._observer, self._members = _ToWatcher(watcher), members
-        self._env.network._observer = watcher
+        self._env.network.observer = watcher
 
     def follow(self) -> None:
         """See `Nodes`."""
@@ -142,7 +142,7 @@ class SimulatedNodes:
 
     def hurry(self) -> None:
         """See `Nodes`."""
-        self._env.network._hurry()
+        self._env.network.hurry()
 
     def disconnect(self) -> None:
         """See `Nodes`."""
@@ -156,7 +156,7 @@ class SimulatedNodes:
 
     def _observe(self, node: str, process: GuestProcess, observer: Observer) -> None:
         """Each change of what a process reports costs it a turn, so make only those needed."""
-        if process._stalled_flushes is not None:
+        if process.stalled_flushes is not None:
             process.observe(None)
             self._told.pop(node)
         if self._told.get(node) != (process, observer.wants_files):

@@ -52,9 +52,9 @@ class BaseNetwork(ABC):
         """By node: the delay of packets from peers, and its jitter."""
         self.loss: dict[str, float] = {}
         """By node: the fraction of packets from peers that is lost."""
-        self._muted: dict[str, Mute] = {}
+        self.muted: dict[str, Mute] = {}
         """By node: which of its answers are dropped. That is up to the transport."""
-        self._mute_counts: Counter[str] = Counter()
+        self.mute_counts: Counter[str] = Counter()
         self.cut_counts: Counts = {}
         """Packets dropped because of a grudge."""
         self.flap_counts: Counts = {}
@@ -64,10 +64,10 @@ class BaseNetwork(ABC):
         self.held: dict[str, tuple[int, int]] = {}
         """By node: the number of delayed packets, and their total delay."""
         self._flappers: dict[str, Flapper] = {}
-        self._observer: _StepObserver | None = None
+        self.observer: _StepObserver | None = None
         self._retries: dict[tuple[str, str], list[Timer]] = {}
         """By sender and target: the retransmissions that may still be waiting."""
-        self._rng = world.stream("network")
+        self.rng = world.stream("network")
         self._base_ns = {
             (a, b): world.stream(f"network/{a}-{b}").randrange(*BASE_NS)
             for a in nodes.values()
@@ -86,7 +86,7 @@ class BaseNetwork(ABC):
 
     def latency_ns(self, sender: str, target: str) -> int:
         """Return the latency of a packet that is neither lost nor queued."""
-        rng = self._rng
+        rng = self.rng
         taken_ns = self._base_ns[sender, target] + int(-log(1.0 - rng.random()) * TAIL_NS)
         if target in self.delay:
             delay_ns, jitter_ns = self.delay[target]
@@ -98,19 +98,19 @@ class BaseNetwork(ABC):
 
     def loses_packet(self, sender: str, target: str) -> bool:
         """Whether a packet is lost on this way; counts it if so."""
-        if target not in self.loss or self._rng.random() >= self.loss[target]:
+        if target not in self.loss or self.rng.random() >= self.loss[target]:
             return False
         _count(self.loss_counts, sender, target)
         return True
 
-    def _retry(self, sender: str, target: str, at_ns: int, call: Callable[[], object]) -> Timer:
+    def retry(self, sender: str, target: str, at_ns: int, call: Callable[[], object]) -> Timer:
         """Plan a retransmission, which `_hurry` can bring forward."""
         timer = self.world.timer(at_ns, call)
         waiting = self._retries.get((sender, target), ())
         self._retries[sender, target] = [*(each for each in waiting if each.call), timer]
         return timer
 
-    def _hurry(self) -> None:
+    def hurry(self) -> None:
         """Retransmit now wherever no partition is in the way, instead of in up to a second."""
         for (sender, target), timers in self._retries.items():
             if sender in self.grudge.get(target, ()) or target in self.grudge.get(sender, ()):
@@ -138,7 +138,7 @@ class BaseNetwork(ABC):
             case Flap():
                 self._flappers[node] = Flapper(self, node, rule.mean_ms, rule.seed)
             case Mute():
-                self._muted[node] = rule
+                self.muted[node] = rule
 
     def clear(self, node: str, kind: str) -> Counters:
         """See `Net`."""
@@ -158,8 +158,8 @@ class BaseNetwork(ABC):
             case Flap.kind if node in self._flappers:
                 packets = sum(self.flap_counts.pop(node, {}).values())
                 return self._flappers.pop(node).end() | {"packets": packets}
-            case Mute.kind if self._muted.pop(node, None) and node in self._mute_counts:
-                return _dropped({node: self._mute_counts.pop(node)})
+            case Mute.kind if self.muted.pop(node, None) and node in self.mute_counts:
+                return _dropped({node: self.mute_counts.pop(node)})
         return {}
 
     @abstractmethod

@@ -69,25 +69,25 @@ class World:
         self.now_ns = 0
         self.events = 0
         """The number of events so far."""
-        self._date_ms: int | None = None
+        self.date_ms: int | None = None
         """The time of day at which it begins, if the test names a date."""
-        self._skipped_ns = 0
+        self.skipped_ns = 0
         """How far the fault `age` has put the clocks of all machines ahead."""
-        self._tracer: Tracer | None = None
+        self.tracer: Tracer | None = None
         """Is told what the nodes do, if a diagram is wanted."""
-        self._traffic = Traffic(lambda: self.now_ns)
-        self._power_failures: deque[PowerFailure] = deque(maxlen=_POWER_FAILURES_MAX)
+        self.traffic = Traffic(lambda: self.now_ns)
+        self.power_failures: deque[PowerFailure] = deque(maxlen=_POWER_FAILURES_MAX)
         """The clients' requests and the last power failures are kept for a bug report."""
-        self._on_violation: Callable[[], None] = lambda: None
+        self.on_violation: Callable[[], None] = lambda: None
         """Is called when an invariant of the nodes is broken, which ends the run."""
-        self._on_first_line: Callable[[str], None] | None = None
+        self.on_first_line: Callable[[str], None] | None = None
         """Is told of a node whose program is about to begin, if a debugger may want that."""
         self._heap: list[tuple[int, int, Callable[..., object], tuple[Any, ...]]] = []
         self._ready: deque[tuple[Callable[..., object], tuple[Any, ...]]] = deque()
-        self._planned = 0
+        self.planned = 0
         self.writers_of_files: dict[str, set[str]] = {}
         """By path outside the run: the nodes that have opened that file for writing."""
-        self._kills_by_programs = 0
+        self.kills_by_programs = 0
         """How often one process of a node has killed another, as a watchdog does."""
         self._main = greenlet.getcurrent()
         self._greenlets: dict[greenlet.greenlet, None] = {}
@@ -116,10 +116,10 @@ class World:
 
     def call_at(self, at_ns: int, call: Callable[..., object], *args: Any) -> None:
         """Plan a call for a time, or for now if that is past."""
-        self._planned += 1
+        self.planned += 1
         if at_ns < self.now_ns:
             at_ns = self.now_ns
-        heappush(self._heap, (at_ns, self._planned, call, args))
+        heappush(self._heap, (at_ns, self.planned, call, args))
 
     def timer(self, at_ns: int, call: Callable[[], object]) -> Timer:
         """Plan a call that can be cancelled."""
@@ -127,11 +127,11 @@ class World:
         self.call_at(at_ns, timer.fire)
         return timer
 
-    def _next_ns(self) -> float:
+    def next_ns(self) -> float:
         """Return when the next event is due."""
         return self._heap[0][0] if self._heap else math.inf
 
-    def _run_until(self, now_ns: int) -> None:
+    def run_until(self, now_ns: int) -> None:
         """Run the events up to a time, for a world that follows a real clock."""
         self._run(Signal(), now_ns)
 

@@ -7,10 +7,10 @@ from typing import Any, Generic, TypeVar
 from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import (
     Launch,
+    Life,
     Supervisor,
-    _last_exit_code,
-    _Life,
     excerpt,
+    last_exit_code,
 )
 from labrys.control.sim.base_environment import BaseEnvironment
 from labrys.control.sim.base_machine import BaseMachine
@@ -34,14 +34,14 @@ class SimSupervisor(Supervisor, Generic[_MachineT]):
 
     def signal(self, node: str, signal: Signals) -> None:
         machine = self._env.awake(node)
-        actions = {SIGSTOP: machine.pause, SIGCONT: machine.resume, SIGTERM: machine._stop}
+        actions = {SIGSTOP: machine.pause, SIGCONT: machine.resume, SIGTERM: machine.stop}
         actions.get(signal, machine.kill)()
 
-    def _stop(self, node: str) -> int | None:
-        return self._env.awake(node)._stop()
+    def stop(self, node: str) -> int | None:
+        return self._env.awake(node).stop()
 
-    def _exit_code(self, node: str) -> int | None:
-        return _last_exit_code(text for _, text in self._env.machines[node].log)
+    def exit_code(self, node: str) -> int | None:
+        return last_exit_code(text for _, text in self._env.machines[node].log)
 
     def state(self, node: str) -> State:
         return self._env.machines[node].state
@@ -53,12 +53,12 @@ class SimSupervisor(Supervisor, Generic[_MachineT]):
         return excerpt((text for _, text in self._env.machines[node].log), lines, since)
 
     def note_during(self, node: str, what: str, *, goes_on: bool) -> None:
-        during = self._env.machines[node]._during
+        during = self._env.machines[node].during
         (during.add if goes_on else during.discard)(what)
 
-    def life(self, node: str) -> _Life:
+    def life(self, node: str) -> Life:
         machine = self._env.machines[node]
-        return _Life(machine._lives, None if machine.process is None else machine._age_ms())
+        return Life(machine.lives, None if machine.process is None else machine.age_ms())
 
     def monotonic_s(self) -> float:
         return self._env.world.now_ns / SECOND_NS

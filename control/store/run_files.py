@@ -83,7 +83,7 @@ def read_run(path: Path, *, with_logs: bool = True) -> RunFiles:
     zero = wall_time(results.started_at or "")
     return RunFiles(
         path=path,
-        spec=_read_spec(path / "test.yaml", results.rerun, notices),
+        spec=read_spec(path / "test.yaml", results.rerun, notices),
         results=results,
         ops=_read_ops(path / "history.jsonl", notices),
         faults=faults,
@@ -95,7 +95,7 @@ def read_run(path: Path, *, with_logs: bool = True) -> RunFiles:
     )
 
 
-def _with_logs(run: RunFiles) -> RunFiles:
+def with_logs(run: RunFiles) -> RunFiles:
     """Add the logs to a run that was read without them."""
     logs = run.logs or _read_logs(run.path / "nodes", run.zero, run.faults, [])
     return msgspec.structs.replace(run, logs=logs)
@@ -165,7 +165,7 @@ def _what_was_tested(path: Path, notices: list[str]) -> tuple[str, ...]:
     return () if tested is None else tuple(tested.in_words())
 
 
-def _read_spec(path: Path, rerun: str | None, notices: list[str]) -> dict[str, Any]:
+def read_spec(path: Path, rerun: str | None, notices: list[str]) -> dict[str, Any]:
     if rerun is not None and not rerun.startswith("labrys ") and not path.exists():
         return {}  # a test with a cluster is code, which runs in pytest or a script
     data = _read_bytes(path, notices, "the spec of the test is unknown")

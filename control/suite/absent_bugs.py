@@ -7,7 +7,7 @@ import msgspec
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import Verdict
 from labrys.control.suite.bug_state import Course, State, is_same_bug
-from labrys.control.suite.summary import _EarlierBug, _EarlierNight
+from labrys.control.suite.summary import EarlierBug, EarlierNight
 from labrys.control.suite.trends.nights import COMMIT_DIGITS
 
 
@@ -38,7 +38,7 @@ class Absent(msgspec.Struct, frozen=True, kw_only=True):
         )
 
 
-def absent_bugs(nights: Sequence[_EarlierNight], known: Sequence[str]) -> list[Absent]:
+def absent_bugs(nights: Sequence[EarlierNight], known: Sequence[str]) -> list[Absent]:
     """Return the bugs that the last night lacks, unless an earlier night has called them gone."""
     found, seen = [], [*nights[-1].bugs]
     last_read = max((n + 1 for n, night in enumerate(nights) if night.has_ended), default=0)
@@ -55,7 +55,7 @@ def absent_bugs(nights: Sequence[_EarlierNight], known: Sequence[str]) -> list[A
     return sorted(found, key=lambda each: each.state is not State.GONE)
 
 
-def _absent(bug: _EarlierBug, night: _EarlierNight, course: Course) -> Absent:
+def _absent(bug: EarlierBug, night: EarlierNight, course: Course) -> Absent:
     first_clean, (failed_runs, runs) = course.first_clean_night, course.frequency
     return Absent(
         state=course.state,

@@ -27,9 +27,9 @@ def annotations(summary: Summary) -> Iterator[str]:
     unknown = [_of_a_bug(bug) for bug in bugs if bug.verdict is Verdict.UNKNOWN]
     unmet = [(f"UNKNOWN {each.cell}", each.unmet) for each in summary.outcomes if each.unmet]
     others = [_of_a_bug(bug) for bug in bugs if bug.verdict is not Verdict.UNKNOWN]
-    retried = [(f"RETRIED {run.id}", "\n".join(run.retried)) for run in summary._passed_on_retry]
-    limits = [(f"LIMIT {each.test}", each.sentence) for each in summary._broken_limits]
-    unchecked = [("Unchecked limit", it) for it in unchecked_sentences(summary._unchecked_limits)]
+    retried = [(f"RETRIED {run.id}", "\n".join(run.retried)) for run in summary.passed_on_retry]
+    limits = [(f"LIMIT {each.test}", each.sentence) for each in summary.broken_limits]
+    unchecked = [("Unchecked limit", it) for it in unchecked_sentences(summary.unchecked_limits)]
     worse = [each for each in summary.unusual if each.is_worse]
     unusual = [("Unusual figure", line) for line in sentences(worse)]
     yield from _of_one_kind("error", [*others, *limits])

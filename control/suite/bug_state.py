@@ -16,7 +16,7 @@ from labrys.checkers.verdict import Verdict
 from labrys.control.judging.failures.causes import lasting_symptom
 from labrys.control.judging.failures.names import is_among
 from labrys.control.suite.last_good import LastGood, last_good
-from labrys.control.suite.summary import _EarlierBug, _EarlierNight
+from labrys.control.suite.summary import EarlierBug, EarlierNight
 from labrys.control.suite.trends.nights import AGAIN, Past
 
 _STEADY_SHARE: Final = 2 / 3
@@ -59,8 +59,8 @@ class Onset(NamedTuple):
 class _Look(NamedTuple):
     """What one night has seen of a bug. Runs are counted by their test."""
 
-    night: _EarlierNight
-    records: list[_EarlierBug]
+    night: EarlierNight
+    records: list[EarlierBug]
     hits: Counter[str]
     misses: Counter[str]
     is_accepted: bool
@@ -70,7 +70,7 @@ class Course:
     """Follows one bug through the nights."""
 
     def __init__(
-        self, bug: _EarlierBug, nights: Sequence[_EarlierNight], known: Sequence[str]
+        self, bug: EarlierBug, nights: Sequence[EarlierNight], known: Sequence[str]
     ) -> None:
         """`nights` end with tonight. `known` has the names that the project accepts tonight."""
         self._bug = bug
@@ -122,7 +122,7 @@ class Course:
         return sum(misses[test] for test in _totals(self._past)[0])
 
     @property
-    def first_clean_night(self) -> _EarlierNight | None:
+    def first_clean_night(self) -> EarlierNight | None:
         tests = _totals(self._past)[0].keys()
         return next((look.night for look in self._gap if tests & look.misses.keys()), None)
 
@@ -217,7 +217,7 @@ class Course:
         earlier = [(night.version, night.runs) for night in nights if night.version]
         return last_good(look.night.version, earlier, look.hits, self._is_named)
 
-    def _look_at(self, night: _EarlierNight) -> _Look:
+    def _look_at(self, night: EarlierNight) -> _Look:
         hits: Counter[str] = Counter()
         misses: Counter[str] = Counter()
         is_accepted = False
@@ -235,14 +235,14 @@ class Course:
         return _is_one_of(name, self._bug.names) or is_among(name, self._bug.names)
 
 
-def is_same_bug(old: _EarlierBug, bug: _EarlierBug) -> bool:
+def is_same_bug(old: EarlierBug, bug: EarlierBug) -> bool:
     """Whether two nights have found the same bug, as far as its names can tell."""
     return (old.verdict, old.system) == (bug.verdict, bug.system) and (
         _is_one_of(old.name, bug.names) or any(_is_one_of(name, [bug.name]) for name in old.names)
     )
 
 
-def _report_of(bug: _EarlierBug, night: _EarlierNight) -> str | None:
+def _report_of(bug: EarlierBug, night: EarlierNight) -> str | None:
     if bug.bug_report:
         job = f" ({night.attempt})" if night.attempt else ""
         return f"{bug.bug_report.removeprefix('../../../')} in the runs of {night.day}{job}"

@@ -15,7 +15,7 @@ from labrys.control.suite.absent_bugs import Absent, absent_bugs
 from labrys.control.suite.bug_state import Course, State
 from labrys.control.suite.known import entry_for
 from labrys.control.suite.last_good import LastGood
-from labrys.control.suite.summary import Result, Summary, _EarlierBug, _EarlierNight, _Shrunk
+from labrys.control.suite.summary import EarlierBug, EarlierNight, Result, Shrunk, Summary
 from labrys.control.suite.trends.nights import COMMIT_DIGITS
 
 _NAMED_MAX: Final = 6
@@ -81,10 +81,10 @@ class Bug(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def system(self) -> str:
         """With its deliberate bug, if it has one."""
-        return self.shown._as_past.tested
+        return self.shown.as_past.tested
 
     @property
-    def shrunk(self) -> _Shrunk | None:
+    def shrunk(self) -> Shrunk | None:
         return self.shown.shrunk.get(self.name)
 
     @property
@@ -305,14 +305,14 @@ def _dated(bug: Bug, summary: Summary) -> Bug:
     )
 
 
-def _nights(summary: Summary, bugs: Sequence[Bug]) -> list[_EarlierNight]:
+def _nights(summary: Summary, bugs: Sequence[Bug]) -> list[EarlierNight]:
     """Return the earlier nights, the oldest first, and then tonight with these bugs."""
-    tonight = _EarlierNight(
+    tonight = EarlierNight(
         summary.started_at.partition("T")[0],
-        [_EarlierBug(bug.verdict, bug.system, bug.name, bug.names) for bug in bugs],
+        [EarlierBug(bug.verdict, bug.system, bug.name, bug.names) for bug in bugs],
         summary.commit,
         summary.dirty,
-        [run._as_past for run in summary.runs],
+        [run.as_past for run in summary.runs],
         has_ended=False,
     )
     return [*reversed(summary.earlier or ()), tonight]

@@ -75,7 +75,7 @@ class Teller:
     def end(self, summary: Summary, folder: Path) -> None:
         """The last lines."""
         if summary.commit:
-            self.say(f"commit     {summary._commit_text}")
+            self.say(f"commit     {summary.commit_text}")
         heads, rows = main_figures(summary.nights)
         for test, entries in rows[:_FIGURES_TOLD_MAX]:
             said = (f"{head} {it.text}" for head, it in zip(heads, entries, strict=True) if it.text)
@@ -103,7 +103,7 @@ class Teller:
         why = f": {summary.stopped}" if summary.stopped else ""
         asked = f" of {summary.passes_asked}" if summary.passes_asked else ""
         passes = "" if summary.passes_asked == 1 else f", in pass {summary.passes}{asked}"
-        self.say(f"{summary._counted} in {summary.seconds:.1f} s{passes}{why}")
+        self.say(f"{summary.counted} in {summary.seconds:.1f} s{passes}{why}")
         self.say(f"re-run     {summary.rerun}")
         self.say(f"index      {folder / INDEX}")
         self.say(

@@ -7,7 +7,7 @@ import msgspec
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.base.stored_file import read_stored
-from labrys.control.suite.summary import _EarlierBug
+from labrys.control.suite.summary import EarlierBug
 from labrys.control.suite.trends.limits import Broken, Unchecked, with_limits
 from labrys.control.suite.trends.nights import AGAIN, Past, Remembered, measured
 from labrys.control.suite.trends.usual import Unusual
@@ -22,7 +22,7 @@ class PastNight(msgspec.Struct, frozen=True):
     shard: str = "1/1"
     started_at: str = ""
     merged: list[str] = []
-    bugs: list[_EarlierBug] | None = None
+    bugs: list[EarlierBug] | None = None
     """None in the files of earlier releases."""
     commit: str | None = None
     dirty: bool | None = None

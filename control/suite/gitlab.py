@@ -32,7 +32,7 @@ def tell_gitlab(
 
     bugs = bugs_of(summary)[:SHOWN_MAX]
     links = [
-        link(f"{summary.suite}: {summary._counted}", INDEX),
+        link(f"{summary.suite}: {summary.counted}", INDEX),
         *(link(f"{bug.verdict.shown} {bug.headline}", bug.report or INDEX) for bug in bugs),
     ]
     try:

@@ -22,12 +22,12 @@ from labrys.control.judging.failures.causes import stored_causes
 from labrys.control.judging.failures.names import named_reason
 from labrys.control.spec.project.secret_options import fields_without_secrets
 from labrys.control.spec.spec import stream
-from labrys.control.store.run_directory import _REGRESSION, REPORT, RunDirectory, write_atomically
-from labrys.control.suite.cells import Cell, _Hunt, value_text
+from labrys.control.store.run_directory import REGRESSION, REPORT, RunDirectory, write_atomically
+from labrys.control.suite.cells import Cell, Hunt, value_text
 from labrys.control.suite.command import run_labrys
 from labrys.control.suite.earlier import earlier_nights
 from labrys.control.suite.plan import SEED_BELOW, Run
-from labrys.control.suite.record import _replay_command
+from labrys.control.suite.record import replay_command
 from labrys.control.suite.summary import Result
 from labrys.control.suite.trends.nights import AGAIN, Past
 from labrys.control.systems.user_code.file_names import short_name
@@ -95,7 +95,7 @@ class Hunting:
     """Runs `labrys hunt` for a suite, and turns what it prints into results."""
 
     def __init__(
-        self, hunt: _Hunt, folder: Path, runs_dir: Path, jobs: int, interruption: Interruption
+        self, hunt: Hunt, folder: Path, runs_dir: Path, jobs: int, interruption: Interruption
     ) -> None:
         """Write the hunt's fields into `folder`, which belongs to the suite.
 
@@ -192,11 +192,11 @@ class Hunting:
         if hunted.verdict is not Verdict.INVALID:
             return result
         causes = {n: it for n, it in stored_causes(run).items() if n not in hunted.accepted_as}
-        has_test = (run / _REGRESSION).exists()
+        has_test = (run / REGRESSION).exists()
         return msgspec.structs.replace(
             result,
             causes=causes,
             applied_faults=[*spec.fault_kinds],
-            replay=_replay_command(run, spec.env),
-            remarks=[f"regression test: {path}/{_REGRESSION}"] if has_test else [],
+            replay=replay_command(run, spec.env),
+            remarks=[f"regression test: {path}/{REGRESSION}"] if has_test else [],
         )

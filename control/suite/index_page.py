@@ -39,15 +39,15 @@ def index_page(summary: Summary) -> str:
     style = f"{asset('page.css')}\n{index_style()}"
     return _render(
         "index.html.jinja",
-        commit=summary._commit_text,
+        commit=summary.commit_text,
         news=news(summary, bugs),
         figures=main_figures(summary.nights),
         # An artifact has only the summaries of earlier nights, so there are no pages to link to.
-        nights=_nights_section(summary.nights, {}) if summary.nights else "",
+        nights=nights_section(summary.nights, {}) if summary.nights else "",
         summary=summary,
         bugs=bugs,
-        counts=summary._counted,
-        retried=summary._passed_on_retry,
+        counts=summary.counted,
+        retried=summary.passed_on_retry,
         heat=grid(summary.runs),
         runs=sorted(summary.runs, key=lambda result: WORST_FIRST.index(result.verdict)),
         marks=MARKS,
@@ -64,7 +64,7 @@ def index_style() -> str:
     return _asset("index.css")
 
 
-def _nights_section(nights: Sequence[Remembered], links: Mapping[str, str]) -> str:
+def nights_section(nights: Sequence[Remembered], links: Mapping[str, str]) -> str:
     """Return the HTML of the grid and the charts. `links` has the pages of nights, by folder."""
     rows, more = charts.rows(nights)
     return _render(

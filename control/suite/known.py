@@ -24,7 +24,7 @@ def entry_for(name: str, runs: Sequence[Result]) -> str:
 
 def known_bug_notes(summary: Summary) -> Iterator[str]:
     """Yield a line for each entry that could be removed, or that may be too narrow or too wide."""
-    yield from summary._absent_bugs
+    yield from summary.absent_bugs
     for name in summary.known_bugs:
         if tests := sorted({run.cell for run in summary.findings if name in run.causes}):
             yield f"the known bug {name} is limited to other tests or faults than in {some(tests)}"

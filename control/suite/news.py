@@ -22,7 +22,7 @@ def news(summary: Summary, bugs: Sequence[Bug] = ()) -> list[Line]:
     return [
         *([Line("note", aside)] if summary.set_aside else []),
         *(_of_bug(bug) for bug in bugs if bug.course is not None or summary.set_aside),
-        *(Line(*remark) for remark in summary._figure_remarks),
+        *(Line(*remark) for remark in summary.figure_remarks),
         *(Line(each.state.word, each.told) for each in absent_bugs_of(summary)),
         *(Line("note", line) for line in known_bug_notes(summary)),
     ]

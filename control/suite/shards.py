@@ -14,7 +14,7 @@ from labrys.control.store.run_directory import REPORT, RunDirectory, fresh_run_f
 from labrys.control.suite.cells import Cell
 from labrys.control.suite.flags import parse_shard
 from labrys.control.suite.plan import Run, still_owed
-from labrys.control.suite.record import _replay_command
+from labrys.control.suite.record import replay_command
 from labrys.control.suite.summary import Result, Skipped, Summary
 from labrys.control.suite.writing import SUMMARY
 
@@ -130,14 +130,14 @@ def _moved(run: Result, home: Path, folder: Path, runs_dir: Path) -> Result:
             "path": path,
             "report": report(path),
             "recheck": shlex.join(["labrys", "check", os.path.relpath(here / path)]),
-            "replay": run.replay and _replay_command(here / path, run.env),
+            "replay": run.replay and replay_command(here / path, run.env),
         }
     if run.confirmed is not None:
         again = fetched(*run.confirmed.paths)
         changed["confirmed"] = msgspec.structs.replace(run.confirmed, paths=again)
     shrunk = {
         name: msgspec.structs.replace(
-            small, path=path, report=report(path), replay=_replay_command(here / path, run.env)
+            small, path=path, report=report(path), replay=replay_command(here / path, run.env)
         )
         for name, small in run.shrunk.items()
         for path in fetched(small.path)

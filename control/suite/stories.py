@@ -9,7 +9,7 @@ from typing import Final
 import msgspec
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.base.interruption import Interruption, _Deadline
+from labrys.control.base.interruption import Deadline, Interruption
 from labrys.control.base.secrets.masking import masked
 from labrys.control.environments.backends import backend_of
 from labrys.control.experiments.causes.needed_faults import (
@@ -24,11 +24,11 @@ from labrys.control.judging.failures.causes import stored_causes
 from labrys.control.judging.failures.names import failures_of, named_failures, sentences_of
 from labrys.control.report.bug_report import write_bug_report, write_further_report
 from labrys.control.run.steps.journal import describe
-from labrys.control.store.run_directory import _REGRESSION, REPORT, RunDirectory
+from labrys.control.store.run_directory import REGRESSION, REPORT, RunDirectory
 from labrys.control.suite.bugs import Bug, bugs_of
 from labrys.control.suite.command import run_labrys
-from labrys.control.suite.record import _replay_command
-from labrys.control.suite.summary import Summary, _Shrunk
+from labrys.control.suite.record import replay_command
+from labrys.control.suite.summary import Shrunk, Summary
 
 _NO_TIME: Final = "no time was left"
 _NO_CAUSE: Final = "no cause of {} was determined, because "
@@ -56,7 +56,7 @@ def with_causes(
 
     No experiment starts after `until_s`, monotonic.
     """
-    runs, stop = list(summary.runs), _Deadline(interruption.asked, until_s)
+    runs, stop = list(summary.runs), Deadline(interruption.asked, until_s)
     for bug in [bug for bug in bugs_of(summary) if _can_be_shrunk(bug)][:FINDINGS_MAX]:
         place = summary.runs.index(bug.shown)
         run = runs[place]
@@ -69,9 +69,9 @@ def with_causes(
                 new = prove_cause(directory, bug.name, stop, why_not=reasons.append)
             else:
                 new = _from_simulator(directory, bug.name, interruption, until_s, reasons.append)
-                test = f"regression test, from the simulator: {run.path}/{_REGRESSION}"
-                if (directory.path / _REGRESSION).exists():
-                    others = [each for each in run.remarks if not each.endswith(_REGRESSION)]
+                test = f"regression test, from the simulator: {run.path}/{REGRESSION}"
+                if (directory.path / REGRESSION).exists():
+                    others = [each for each in run.remarks if not each.endswith(REGRESSION)]
                     run = msgspec.structs.replace(run, remarks=[*others, test])
         except Exception as error:  # An error in an experiment never changes a verdict.
             new, reasons = None, [masked(f"an experiment raised {describe(error)}")]
@@ -101,7 +101,7 @@ def _from_simulator(
 ) -> str | None:
     """Do for a real run what `prove_cause` does, and write its test, unless a hunt has done so."""
     reason = "the simulator's test of its run has shown none"
-    if not (run.path / _REGRESSION).exists():
+    if not (run.path / REGRESSION).exists():
         examined = examine_in_simulator(run, name, interruption, lambda line: None, until_s)
         reason = examined.no_cause or reason
     if needs_in_words(results := run.read_results() or {}, name):
@@ -181,15 +181,15 @@ def _can_be_shrunk(bug: Bug) -> bool:
     return bug.verdict is Verdict.INVALID and is_stored and bug.shrunk is None
 
 
-def _shrunk(answer: _Answer, bug: Bug, folder: Path) -> _Shrunk:
+def _shrunk(answer: _Answer, bug: Bug, folder: Path) -> Shrunk:
     run = Path(answer.path)
     path = os.path.relpath(run, folder.resolve())
     causes = stored_causes(run)  # a smaller test may name a vague failure more exactly
-    return _Shrunk(
+    return Shrunk(
         path=path,
         report=f"{path}/{REPORT}" if (run / REPORT).exists() else None,
         sentence=causes.get(bug.name) or next(iter(causes.values()), None),
-        replay=_replay_command(run, bug.shown.env),
+        replay=replay_command(run, bug.shown.env),
         story=answer.story,
     )
 

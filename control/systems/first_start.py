@@ -11,7 +11,7 @@ from pathlib import PurePosixPath
 from typing import TYPE_CHECKING
 
 from labrys.control.environments.base import check, on_nodes
-from labrys.control.errors import _NotHealthyError
+from labrys.control.errors import NotHealthyError
 
 if TYPE_CHECKING:
     from labrys.control.systems.process_system import ProcessSystem
@@ -50,7 +50,7 @@ def await_first_health(
 
     try:
         return wait()
-    except _NotHealthyError as error:
+    except NotHealthyError as error:
         is_empty = '[ -d "$top" ] && [ -z "$(find "$top" ! -type d)" ]'
         nodes = [node for node in error.nodes if node in created and run(node, is_empty)]
         if not nodes:
@@ -60,11 +60,11 @@ def await_first_health(
         try:
             if not wait():
                 return False
-        except _NotHealthyError:
+        except NotHealthyError:
             on_nodes(nodes, system.kill)
             # rmdir cannot remove data, or a faulty disk that is mounted there.
             if all(run(node, 'find "$top" -depth -exec rmdir {} +') for node in nodes):
                 on_nodes(nodes, system.start)
-                with suppress(_NotHealthyError):
+                with suppress(NotHealthyError):
                     return wait()
         raise error from None

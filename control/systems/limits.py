@@ -13,19 +13,19 @@ from labrys.control.systems.process_system import Option, ProcessSystem
 class HasLimits(ProcessSystem):
     """A system with such options. Each is a whole number, and 0 keeps the program's default."""
 
-    _limits: ClassVar[Mapping[str, tuple[int | None, ...]]]
+    limits: ClassVar[Mapping[str, tuple[int | None, ...]]]
     """The values that a hunt draws for each of them. Its first seed gets the first value."""
 
     @classmethod
     def swarm_options(cls, *, with_limits: bool) -> Mapping[str, tuple[Option, ...]]:
         """Return low limits for snapshots and logs."""
-        return cls._limits
+        return cls.limits
 
     @classmethod
     def parse_options(cls, options: Mapping[str, Option]) -> dict[str, Option]:
         """Return all options, checked. Raises UsageError for a wrong one."""
         parsed = super().parse_options(options)
-        for name in cls._limits:
+        for name in cls.limits:
             if isinstance(value := parsed.get(name), int) and value < 0:
                 raise UsageError(
                     f"--system-option {name}: must be above 0, or 0 for the program's default, "
@@ -34,7 +34,7 @@ class HasLimits(ProcessSystem):
         return parsed
 
     @classmethod
-    def _has_limit(cls, name: str, env: str, options: Mapping[str, Option]) -> bool:
+    def has_limit(cls, name: str, env: str, options: Mapping[str, Option]) -> bool:
         """Whether the version that these options select has the setting."""
         return True
 

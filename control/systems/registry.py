@@ -113,12 +113,12 @@ def find_system(name: str) -> type[ProcessSystem]:
     return SYSTEMS[name]
 
 
-def _operation_of(system: str) -> _Operation:
+def operation_of(system: str) -> _Operation:
     """Return how the system of that name is operated."""
     return _OPERATIONS.get(system, _Operation())
 
 
-def _clients_may_block(system: str, workload: Workload[Any]) -> bool:
+def clients_may_block(system: str, workload: Workload[Any]) -> bool:
     """Whether each client needs a thread, because it runs a user's code or a third-party driver."""
     is_built_in = system in _ON_OWN_SOCKETS and WORKLOADS.get(workload.name) is workload
     return not is_built_in or "watch" in workload.needs  # etcd's watches use `requests`.
@@ -188,7 +188,7 @@ def workloads_for(system: str) -> Mapping[str, Workload[Any]]:
     Raises UsageError.
     """
     if not is_file(system):
-        added = _operation_of(system).defined("workload", "WORKLOADS")
+        added = operation_of(system).defined("workload", "WORKLOADS")
         return WORKLOADS | {each.name: each for each in added}
     own = own_file.load(split(system)[0]).workloads
     twice = [word for word in own if word in WORKLOADS]
@@ -203,7 +203,7 @@ def workloads_for(system: str) -> Mapping[str, Workload[Any]]:
 def faults_in_file_of(system: str) -> Mapping[str, type[Fault]]:
     """Return the faults in the system's own file or package by name. Raises UsageError."""
     if not is_file(system):
-        return {name_of(each): each for each in _operation_of(system).defined("commands", "FAULTS")}
+        return {name_of(each): each for each in operation_of(system).defined("commands", "FAULTS")}
     return {**faults_of_host(find_system(system)), **own_file.load(split(system)[0]).faults}
 
 

@@ -21,7 +21,7 @@ from labrys.control.testing.recorded import TestHistory
 
 def clockwork_of(nodes: Nodes) -> Clockwork:
     """Return the clock of the nodes, and workers that follow it."""
-    return SimpleNamespace(clock_ns=nodes.clock_ns, sleep=nodes.sleep, crew=nodes._crew)
+    return SimpleNamespace(clock_ns=nodes.clock_ns, sleep=nodes.sleep, crew=nodes.crew)
 
 
 def final_clients(
@@ -58,7 +58,7 @@ def final_clients(
         interpreter(record),
         interpreter,
         router=lambda without: Router(scenario.client_nodes, scenario.workload, rng),
-        recorded=history._recorder._recorded,
+        recorded=history.recorder.recorded,
         failed_count=lambda: failed_count,
         mark=lambda value, f: history.remark(f, value),
         clock_ns=nodes.clock_ns,

@@ -60,15 +60,15 @@ def suite_lines(root: Path) -> list[SuiteLine]:
     return [_line(page, root) for page in pages[:SHOWN_MAX]]
 
 
-def _suite_names(root: Path) -> list[str]:
+def suite_names(root: Path) -> list[str]:
     """Return the suites that have a summary, which is all that a CI cache keeps of a night."""
     homes = (home for home in (root / SUITES).glob("*") if NAME.fullmatch(home.name))
     return sorted(home.name for home in homes if any(home.glob(f"*Z-*/{SUMMARY}")))
 
 
-def _nights_of(root: Path, suite: str) -> tuple[list[Remembered], dict[str, str]]:
+def nights_of(root: Path, suite: str) -> tuple[list[Remembered], dict[str, str]]:
     """Return the last nights of a suite, the oldest first, and the links to their pages."""
-    stored = stored_nights(root / SUITES / suite, {}) if suite in _suite_names(root) else ()
+    stored = stored_nights(root / SUITES / suite, {}) if suite in suite_names(root) else ()
     inside = (each for each in stored if (each[0] / SUMMARY).resolve().is_relative_to(root))
     last = dict(islice(whole_nights(inside), EARLIER_MAX + 1))
     links = {

@@ -17,9 +17,9 @@ def _say(line: str) -> None:
 
 
 def _build_if_missing() -> None:
-    with closing(connect()) as client, node_image._work_folder(_say) as work:
+    with closing(connect()) as client, node_image.work_folder(_say) as work:
         if node_image._existing_base(client) is None:
-            node_image._make_base(client, node_image._recipe(), work, _say)
+            node_image._make_base(client, node_image.image_recipe(), work, _say)
 
 
 if __name__ == "__main__" and os.getuid() == 0 and shutil.which("apt-get"):

@@ -32,16 +32,16 @@ def test_lines_that_the_engine_has_rotated_away_leave_a_mark(image, tmp_path, si
     )
     program, log = Program("n1", container), tmp_path / "log"
     try:
-        program._watch()
-        program._follow()
-        eventually(lambda: program._output.file.stat().st_size > 40_000, "the first line is copied")
+        program.watch()
+        program.follow()
+        eventually(lambda: program.output.file.stat().st_size > 40_000, "the first line is copied")
         if size == "100k":
-            program._output.end()
+            program.output.end()
         container.exec_run(["touch", "/go"])
         eventually(lambda: program.state() is State.DEAD, "it has ended")
         program.save_log(tmp_path)
     finally:
-        program._unwatch()
+        program.unwatch()
         container.remove(v=True, force=True)
         client.close()
     start, long, *lines, end = log.read_text().splitlines()

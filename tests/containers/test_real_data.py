@@ -68,7 +68,7 @@ def test_real_volumes_are_copied_and_real_networks_replaced(
             env.provision()
         outside(f"echo mine | tee {files}; chown 7 /copied /copied/rows")
         env.provision()
-        db = env._programs["n1"].container
+        db = env.programs["n1"].container
         seen = docker("exec", db.id, "sh", "-c", f"cat {files}; stat -c %u /copied /copied/rows")
         assert seen.split() == ["mine", "test"] * 3 + ["7", "7"]
         assert real not in db.attrs["NetworkSettings"]["Networks"]
@@ -118,7 +118,7 @@ def test_bind_mounts_are_copies_that_overlap_like_the_originals(image: str, tmp_
     env = ContainersEnvironment(("n1", "n2"), run_dir, print, cluster)
 
     def inside(node: str, script: str) -> list[str]:
-        return docker("exec", env._programs[node].container.id, "sh", "-ec", script).split()
+        return docker("exec", env.programs[node].container.id, "sh", "-ec", script).split()
 
     try:
         env.provision()
@@ -157,7 +157,7 @@ def test_the_options_of_an_image_mount_copies(image: str, real: str, tmp_path: P
         env.provision()
         for node in ("n1", "n2"):
             env.start_first(node, options, [image, "600"], None)
-            container = env._programs[node].container.id
+            container = env.programs[node].container.id
             docker("exec", container, "sh", "-ec", f"echo {node} | tee -a {files}")
         seen = docker(
             "exec", container, "sh", "-c", f"cat /single {files}; stat -c %u /volume/rows"

@@ -13,7 +13,7 @@ from tests.whole_runs import labrys
 
 _WITHOUT_SEARCH = """
 from labrys.control.cli.main import main
-from labrys.control.experiments import regression_search
+from labrys.control.experiments.regression import regression_search
 regression_search.searched_around = lambda exact, *more: exact
 main()
 """

@@ -3,7 +3,7 @@
 from http import HTTPStatus
 from io import BufferedIOBase
 
-from labrys.checkers.run.errors import _MALFORMED
+from labrys.checkers.run.errors import MALFORMED
 from labrys.workloads.network.http_answer import Answer
 
 _LINE_BYTES_MAX = 1 << 16
@@ -18,7 +18,7 @@ def read_answer(stream: BufferedIOBase) -> Answer:
     except EOFError:
         raise ValueError("the connection closed before the response was complete") from None
     except ValueError as error:
-        raise ValueError(f"{_MALFORMED}: {error}") from error
+        raise ValueError(f"{MALFORMED}: {error}") from error
 
 
 def _answer(stream: BufferedIOBase) -> Answer:

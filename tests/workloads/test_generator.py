@@ -548,4 +548,4 @@ def test_the_quick_shuffle_draws_as_the_standard_one_does(count):
     for _ in range(20):
         expected = list(range(count))
         rng.shuffle(expected)
-        assert ctx._shuffled(count) == expected
+        assert ctx.shuffled(count) == expected

@@ -14,7 +14,7 @@ from typing import Any, Final
 from labrys.checkers.checker import Checker
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.responses.transfers import Transfers
-from labrys.checkers.transactions.level_names import _level_named
+from labrys.checkers.transactions.level_names import level_named
 from labrys.checkers.transactions.levels import STRONGEST
 from labrys.workloads.generator import PENDING, Generator, Source, Step, sleep
 from labrys.workloads.generator.context import Context
@@ -44,7 +44,7 @@ class BankOptions(KeyedOptions, frozen=True, forbid_unknown_fields=True):
 
 def reads_may_lag(options: BankOptions) -> bool:
     """Return whether a read may miss a transfer that was acknowledged before it began."""
-    return _level_named(options.level or STRONGEST) not in (STRONGEST, "strong-snapshot-isolation")
+    return level_named(options.level or STRONGEST) not in (STRONGEST, "strong-snapshot-isolation")
 
 
 class BankOps(Generator, frozen=True):
@@ -96,14 +96,16 @@ def main_ops(options: BankOptions, concurrency: int) -> Source:
     return keyed_ops(options, concurrency, lambda key: BankOps())
 
 
-def _final_reads(options: BankOptions, concurrency: int, recorded: Iterable[Op]) -> Source:
+def final_reads_of_accounts(
+    options: BankOptions, concurrency: int, recorded: Iterable[Op]
+) -> Source:
     reads = final_reads(options, concurrency, recorded)
     return [sleep(_CATCH_UP_S), reads] if reads_may_lag(options) else reads
 
 
 def _validate(options: BankOptions, concurrency: int) -> None:
     validate(options, concurrency)
-    _level_named(options.level or STRONGEST)
+    level_named(options.level or STRONGEST)
 
 
 def _transfers(options: BankOptions) -> list[Checker]:
@@ -122,7 +124,7 @@ BANK = Workload(
     options=BankOptions,
     validate=_validate,
     generator=main_ops,
-    final_generator=_final_reads,
+    final_generator=final_reads_of_accounts,
     client=BankClient,
     needs=frozenset({"txn"}),
     sessions=lambda options: options.sessions,

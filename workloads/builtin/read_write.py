@@ -95,7 +95,7 @@ class _WritesOnce(Generator, frozen=True):
 def main_ops(options: RegisterOptions, concurrency: int) -> Source:
     """Return the ops of the register workload. By default, each cas becomes a write."""
     of_key = map_ops(_without_cas, RegisterOps(options.values))
-    if _has_cas(options):
+    if has_cas(options):
         of_key = _WithCas(RegisterOps(), _UNWRITTEN if options.unusual else None)
     ops = keyed_ops(options, concurrency, lambda key: of_key)
     if workload.level(options) is None:
@@ -105,7 +105,7 @@ def main_ops(options: RegisterOptions, concurrency: int) -> Source:
     return workload.announced(options, ops)
 
 
-def _has_cas(options: object) -> bool:
+def has_cas(options: object) -> bool:
     return isinstance(options, ReadWriteOptions) and options.cas
 
 
@@ -116,7 +116,7 @@ def _without_cas(op: Op) -> Op:
 def _validate(options: RegisterOptions, concurrency: int) -> None:
     workload.validate(options, concurrency)
     REGISTER.validate(options, concurrency)
-    if _has_cas(options) and workload.level(options) is None:
+    if has_cas(options) and workload.level(options) is None:
         raise ValueError(
             "cas=true needs level=eventual: set that level, or use --workload register"
         )

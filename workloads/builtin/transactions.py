@@ -19,8 +19,8 @@ import msgspec
 
 from labrys.checkers.history import CHECKPOINT
 from labrys.checkers.op import Op, OpType
-from labrys.checkers.run.errors import _BAD_COMPLETION
-from labrys.checkers.transactions.level_names import _level_named
+from labrys.checkers.run.errors import BAD_COMPLETION
+from labrys.checkers.transactions.level_names import level_named
 from labrys.checkers.transactions.levels import STRONGEST
 from labrys.workloads.client import IndefiniteError
 from labrys.workloads.generator import PENDING, Generator, Source, Step, mark, template
@@ -132,7 +132,7 @@ class TransactionClient(KeyValueClient):
         if isinstance(done, list | tuple) and len(done) != len(op.value):
             # As a success it would be judged by what is left of it.
             told = f"the answer to {len(op.value)} micro-operations has {len(done)}"
-            raise IndefiniteError(_BAD_COMPLETION, told)
+            raise IndefiniteError(BAD_COMPLETION, told)
         return done
 
 
@@ -188,10 +188,10 @@ def _draw_place(ctx: Context, count: int, distribution: str) -> int:
         return ctx.rng.randrange(count)
     if distribution == "zipf":
         return ctx.rng.choices(range(count), [1 / rank for rank in range(count, 0, -1)])[0]
-    return _newer_more_often(ctx, count)
+    return newer_more_often(ctx, count)
 
 
-def _newer_more_often(ctx: Context, count: int) -> int:
+def newer_more_often(ctx: Context, count: int) -> int:
     """Draw one of `count` positions, each one twice as often as the one before it."""
     return ctx.rng.randrange(1, 2**count).bit_length() - 1
 
@@ -201,7 +201,7 @@ def _validate(options: TransactionOptions, concurrency: int) -> None:
         value = getattr(options, name)
         if not 1 <= value <= most:
             raise ValueError(f"{name} must be 1 to {most}, not {value}")
-    _level_named(options.level)
+    level_named(options.level)
 
 
 def _main_ops(update_by: Update) -> Callable[[TransactionOptions, int], Source]:

@@ -12,7 +12,7 @@ from labrys.workloads.eventual.owed import Owed
 from labrys.workloads.generator import Source, mark
 from labrys.workloads.keyed_workload import KeyedOptions
 
-_CONVERGE_S: Final = 30.0
+CONVERGE_S: Final = 30.0
 
 
 def level(options: KeyedOptions) -> str | None:
@@ -47,4 +47,4 @@ def final_reads(
     if level(options) is None:
         return keyed_workload.final_reads(options, concurrency, recorded)
     limit_s = getattr(options, "converge_s", None)
-    return converging_reads(nothing, recorded, _CONVERGE_S if limit_s is None else limit_s)
+    return converging_reads(nothing, recorded, CONVERGE_S if limit_s is None else limit_s)

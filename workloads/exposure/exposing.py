@@ -21,11 +21,11 @@ import msgspec
 from msgspec.structs import replace
 
 from labrys.checkers.op import Op, OpType
-from labrys.checkers.run.errors import _is_answer
+from labrys.checkers.run.errors import is_answer
 from labrys.workloads.exposure.unusual import LARGE_TEXTS, TEXTS, Script, Unusual, scripts_for
 from labrys.workloads.generator import Generator, Pending, Source, Step, assign, template
 from labrys.workloads.generator.context import CLIENTS_MASK, Context, Mask
-from labrys.workloads.generator.independent import _Keys
+from labrys.workloads.generator.independent import Keys
 from labrys.workloads.promises.steering import Steering
 
 _WRITE_ONCE_SHARE: Final = 0.08
@@ -60,7 +60,7 @@ class _Running(msgspec.Struct, frozen=True):
 class Exposing(Generator, frozen=True):
     """The ops of `keys`, with spare keys and holds. Endless."""
 
-    keys: _Keys
+    keys: Keys
     accepted: frozenset[Unusual]
     scripts: tuple[Script, ...]
     spare_left: float = _SPARE_KEYS
@@ -89,7 +89,7 @@ class Exposing(Generator, frozen=True):
 
         With None it sends no unusual operation, not even a write of 0.
         """
-        assert isinstance(keyed_ops, _Keys), f"not made by keyed_ops: {keyed_ops!r}"
+        assert isinstance(keyed_ops, Keys), f"not made by keyed_ops: {keyed_ops!r}"
         scripts = () if accepted is None else scripts_for(accepted)
         return cls(keyed_ops, frozenset(accepted or ()), scripts)
 
@@ -185,7 +185,7 @@ class Exposing(Generator, frozen=True):
         if event.type is OpType.INVOKE or not event.is_client:
             return state
         bit, is_ok = ctx.bit_of(event.process), event.type is OpType.OK
-        is_answered = _is_answer(event)
+        is_answered = is_answer(event)
         if event.key in self.writing_once:
             others = dict(self.writing_once)
             value = others.pop(event.key)

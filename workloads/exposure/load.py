@@ -12,7 +12,7 @@ from random import Random
 from typing import Any, Final
 
 from labrys.checkers.op import Op, OpType
-from labrys.checkers.run.errors import _is_answer
+from labrys.checkers.run.errors import is_answer
 from labrys.workloads.builtin.register import Values
 from labrys.workloads.eventual.workload import announced
 from labrys.workloads.exposure.unusual import LARGE_TEXTS, TEXTS, Unusual
@@ -106,7 +106,7 @@ class _RegisterLoad:
         key, is_ok = str(completion.key), completion.type is OpType.OK
         if completion.process in self._checking:
             self._checking.remove(completion.process)
-            if not _is_answer(completion):
+            if not is_answer(completion):
                 self._owed.append(key)
         elif completion.f != "read":
             if is_ok:

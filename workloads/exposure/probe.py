@@ -11,7 +11,7 @@ from itertools import pairwise
 from typing import Final, TypeVar
 
 from labrys.checkers.op import Op, OpType
-from labrys.checkers.run.errors import _is_answer
+from labrys.checkers.run.errors import is_answer
 from labrys.workloads.exposure.unusual import LARGE_TEXTS, TEXTS, Unusual
 from labrys.workloads.generator import template
 
@@ -41,7 +41,7 @@ def probe(wanted: Collection[Unusual]) -> Dialogue[frozenset[Unusual] | None]:
     }
     accepted: set[Unusual] = set()
     for kind, request in requests.items():
-        if kind in wanted and _is_answer((yield request)):
+        if kind in wanted and is_answer((yield request)):
             accepted.add(kind)
     if TEXTS.keys() & {*wanted}:
         accepted |= yield from _texts(wanted)

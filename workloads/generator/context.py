@@ -97,7 +97,7 @@ class Context(msgspec.Struct, frozen=True):
             free &= free - 1
         return self.processes[(free & -free).bit_length() - 1]
 
-    def _shuffled(self, count: int) -> list[int]:
+    def shuffled(self, count: int) -> list[int]:
         """Return `range(count)` as `rng.shuffle` would order it, but without its Python calls."""
         places, draw = list(range(count)), self.rng.getrandbits
         for last in range(count - 1, 0, -1):

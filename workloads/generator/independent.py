@@ -51,7 +51,7 @@ def default_threads_per_key(clients: int) -> int:
     return next(size for size in range(THREADS_PER_KEY, 0, -1) if clients % size == 0)
 
 
-class _Keys(Generator, frozen=True):
+class Keys(Generator, frozen=True):
     """`current` has the key and its generator, by group; empty before the first call."""
 
     make: Callable[[str], Source]
@@ -67,7 +67,7 @@ class _Keys(Generator, frozen=True):
     def op(self, ctx: Context) -> Step | None:
         state = self if self.masks else self._divided(ctx)
         until = NEVER
-        for place in ctx._shuffled(len(state.masks)):
+        for place in ctx.shuffled(len(state.masks)):
             if not ctx.free & state.masks[place]:
                 continue
             op, state = state._ask(place, ctx)
@@ -86,11 +86,11 @@ class _Keys(Generator, frozen=True):
         updated = gen.update(ctx.only(self.masks[place]), event)
         return self if updated is gen else self._with(place, key, updated)
 
-    def spare_key(self) -> "tuple[str, _Keys]":
+    def spare_key(self) -> "tuple[str, Keys]":
         """Return a new key that no group will use."""
         return f"k{self.begun}", msgspec.structs.replace(self, begun=self.begun + 1)
 
-    def _divided(self, ctx: Context) -> "_Keys":
+    def _divided(self, ctx: Context) -> "Keys":
         bits = bits_of(ctx.threads & CLIENTS_MASK)
         groups = divide_threads(len(bits), self.threads_per_key)
         size = self.threads_per_key
@@ -106,19 +106,19 @@ class _Keys(Generator, frozen=True):
             state = state._next_key(place, ctx)
         return state
 
-    def _next_key(self, place: int, ctx: Context) -> "_Keys":
+    def _next_key(self, place: int, ctx: Context) -> "Keys":
         key = f"k{self.begun}"
         # With jitter, so that the groups do not all change keys at the same moment.
         ops = max(1, round(self.ops_per_key * ctx.rng.uniform(0.9, 1.0)))
         state = self._with(place, key, limit(ops, self.make(key)))
         return msgspec.structs.replace(state, begun=self.begun + 1)
 
-    def _with(self, place: int, key: str, gen: Generator) -> "_Keys":
+    def _with(self, place: int, key: str, gen: Generator) -> "Keys":
         current = list(self.current)
         current[place] = key, gen
         return msgspec.structs.replace(self, current=tuple(current))
 
-    def _ask(self, place: int, ctx: Context) -> "tuple[Op | Pending, _Keys]":
+    def _ask(self, place: int, ctx: Context) -> "tuple[Op | Pending, Keys]":
         state = self
         view = ctx.only(self.masks[place])
         for _ in range(EMPTY_ROUNDS_MAX):
@@ -146,4 +146,4 @@ def independent_keys(
     `threads_per_key` does not divide the number of client threads; call `divide_threads` to check
     earlier.
     """
-    return _Keys(make, threads_per_key, ops_per_key)
+    return Keys(make, threads_per_key, ops_per_key)

@@ -72,7 +72,7 @@ class _Parts(Generator, frozen=True):
         children = list(self.children)
         until = NEVER
         is_exhausted = True
-        for place in ctx._shuffled(len(children)):
+        for place in ctx.shuffled(len(children)):
             if children[place] is DONE:
                 continue
             if not ctx.free & self.masks[place]:

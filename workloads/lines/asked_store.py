@@ -5,7 +5,7 @@ from typing import Any, Final
 
 import msgspec
 
-from labrys.checkers.run.errors import _BAD_COMPLETION
+from labrys.checkers.run.errors import BAD_COMPLETION
 from labrys.workloads.client import IndefiniteError, RefusedError
 from labrys.workloads.lines.envelope import Body, Messenger, error_of
 from labrys.workloads.store import OPERATIONS, Consistency
@@ -151,4 +151,4 @@ def _without_reads(steps: Sequence[Sequence[Any]]) -> bytes:
 
 def _wrong(answer: Mapping[str, Any], why: str) -> IndefiniteError:
     shown = msgspec.json.encode(answer).decode()
-    return IndefiniteError(_BAD_COMPLETION, f"invalid response, {why}: {shown:.300}")
+    return IndefiniteError(BAD_COMPLETION, f"invalid response, {why}: {shown:.300}")

@@ -16,7 +16,7 @@ from labrys.checkers.kafka.logs import PER_CLIENT
 from labrys.checkers.kafka.steps import COMMIT, LAST, LIST
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.text import json_text
-from labrys.workloads.builtin.transactions import _newer_more_often
+from labrys.workloads.builtin.transactions import newer_more_often
 from labrys.workloads.client import Client
 from labrys.workloads.generator import (
     NEVER,
@@ -88,9 +88,9 @@ class _Ops(Generator, frozen=True):
             return template(COMMIT, self.polled[process]), replace(self, polled=others)
         draw = ctx.rng.random()
         if draw < _SEND_SHARE:
-            return self._send(_newer_more_often(ctx, len(self.keys)))
+            return self._send(newer_more_often(ctx, len(self.keys)))
         count = ctx.rng.randint(1, _POLLED_MAX)
-        places = sorted({_newer_more_often(ctx, len(self.keys)) for _ in range(count)})
+        places = sorted({newer_more_often(ctx, len(self.keys)) for _ in range(count)})
         keys = [str(self.keys[place][0]) for place in places]
         is_listing = draw < _SEND_SHARE + _LIST_SHARE
         return template(LIST, keys) if is_listing else _poll_of(dict.fromkeys(keys)), self

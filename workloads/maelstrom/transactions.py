@@ -10,7 +10,7 @@ from msgspec.structs import asdict, replace
 from labrys.checkers.checker import Checker
 from labrys.checkers.op import Op
 from labrys.checkers.text import json_text
-from labrys.checkers.transactions.level_names import _level_named
+from labrys.checkers.transactions.level_names import level_named
 from labrys.checkers.transactions.levels import LEVELS, STRONGEST
 from labrys.checkers.transactions.write_cycles import WriteCycles
 from labrys.workloads.builtin.transactions import (
@@ -70,7 +70,7 @@ def _unmet(update: Update, sent: list[Any], got: Any) -> str | None:
 
 def _validate(options: TxnOptions, concurrency: int) -> None:
     assert_at_least_one(options, "keys", "micros", "updates_per_key")
-    _level_named(options.level)
+    level_named(options.level)
 
 
 def _check_operation(update: Update, op: Op) -> None:
@@ -86,7 +86,7 @@ def _check_operation(update: Update, op: Op) -> None:
 
 def _of_registers(options: TxnOptions) -> Sequence[Checker]:
     """At stronger levels a write cycle is a G1c, which the main checker finds."""
-    is_weakest = "G1c" not in LEVELS[_level_named(options.level)]
+    is_weakest = "G1c" not in LEVELS[level_named(options.level)]
     return [*([WriteCycles()] if is_weakest else []), *form_of_answers(options)]
 
 

@@ -10,7 +10,7 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from labrys.checkers.run.errors import _BAD_ANSWER, _COMPLETE, _MALFORMED
+from labrys.checkers.run.errors import BAD_ANSWER, COMPLETE, MALFORMED
 from labrys.workloads.client import DefiniteError, IndefiniteError
 
 _LINE_BYTES_MAX: Final = 1 << 16
@@ -71,9 +71,9 @@ class Answer(msgspec.Struct, frozen=True):
         try:
             return msgspec.json.decode(self.content) if self.content else None
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-            what = _COMPLETE if self.has_length else "the response"
+            what = COMPLETE if self.has_length else "the response"
             problem = f"{what} is not JSON ({error}): {self.content[:200]!r}"
-            raise IndefiniteError(_BAD_ANSWER, problem) from error
+            raise IndefiniteError(BAD_ANSWER, problem) from error
 
 
 def read_answer(receive: Callable[[], bytes], bytes_max: float, *, is_head: bool = False) -> Answer:
@@ -120,7 +120,7 @@ def _checked() -> Iterator[None]:
 def _unreadable(error: EOFError | ValueError) -> ValueError:
     if isinstance(error, EOFError):
         return ValueError("the connection closed before the response was complete")
-    return ValueError(f"{_MALFORMED}: {error}")
+    return ValueError(f"{MALFORMED}: {error}")
 
 
 class _Head(msgspec.Struct, frozen=True):
@@ -265,4 +265,4 @@ class _Reader:
         if size_bytes > sys.maxsize:
             raise ValueError(f"the response has an impossible size: {size_bytes} bytes")
         if size_bytes > self._bytes_max:
-            raise TooLongError(_BAD_ANSWER, f"longer than {self._bytes_max} bytes")
+            raise TooLongError(BAD_ANSWER, f"longer than {self._bytes_max} bytes")

@@ -7,7 +7,7 @@ import msgspec
 from labrys.checkers.history import RETURNED
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.promises.promise import KEY, Promise
-from labrys.checkers.run.errors import _as_refusal
+from labrys.checkers.run.errors import as_refusal
 from labrys.workloads.client import DefiniteError, UnavailableError
 from labrys.workloads.run_keys import RunKeys
 
@@ -29,7 +29,7 @@ class PromiseClient:
         self._connection = connection
         self._prefix = ""
         if isinstance(connection, RunKeys):  # a key may become a part of a path
-            self._connection, self._prefix = connection._kv, connection._prefix.replace("/", "-")
+            self._connection, self._prefix = connection.kv, connection.prefix.replace("/", "-")
 
     def open(self) -> None:
         """Connect."""
@@ -58,7 +58,7 @@ class PromiseClient:
             if error.code not in self._promise.model_codes:
                 raise
             # The model knows this refusal, so it is an answer even if it sounds like an outage.
-            said = _as_refusal(error.message)
+            said = as_refusal(error.message)
             return msgspec.structs.replace(op, type=OpType.FAIL, error=[error.code, said])
         return msgspec.structs.replace(op, type=OpType.OK, value={RETURNED: result})
 

@@ -22,7 +22,7 @@ from typing import Any, Final, NamedTuple
 from labrys.checkers.history import RETURNED
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.promises.promise import WRITES, Kind, Promise
-from labrys.checkers.run.errors import _BAD_COMPLETION, _is_mistake, error_code
+from labrys.checkers.run.errors import BAD_COMPLETION, error_code, is_mistake
 from labrys.workloads.generator import PENDING, Pending, assign, template
 from labrys.workloads.generator.context import Context
 from labrys.workloads.promises.known import Known
@@ -152,9 +152,7 @@ class FinalPhase:
         if not self._promise.is_answer(completion):
             code = error_code(completion)
             self._failures += 1
-            if call.unanswered < _MISTAKES_MAX or not (
-                code == _BAD_COMPLETION or _is_mistake(code)
-            ):
+            if call.unanswered < _MISTAKES_MAX or not (code == BAD_COMPLETION or is_mistake(code)):
                 self._failed.append(call._replace(unanswered=call.unanswered + 1))
             return
         if call.unanswered:

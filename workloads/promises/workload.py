@@ -31,7 +31,7 @@ from labrys.workloads.promises.rehearsal import rehearsed
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.workload import Workload
 
-_FINAL_NUMBERS: Final = 1_000_000_000
+FINAL_NUMBERS: Final = 1_000_000_000
 """Added to the numbers for `unique` in the final phase, so that they are new."""
 _COUNTED_NUMBERS: Final = 1_600_000_000
 """The same for the calls that follow it. They all fit into a 32-bit column."""
@@ -107,7 +107,7 @@ class PromiseWorkload(Workload[Any], frozen=True, kw_only=True):
 
     def reads_of(self, key: str) -> list[Op]:
         """Return the reads of an object that has no results yet; they are the same for all keys."""
-        rng, numbers = random.Random(0), itertools.count(_FINAL_NUMBERS)
+        rng, numbers = random.Random(0), itertools.count(FINAL_NUMBERS)
         return [
             template(mark.method.name, arguments, key=key)
             for mark in of_kind(self.marks, *READS)
@@ -121,7 +121,7 @@ class PromiseWorkload(Workload[Any], frozen=True, kw_only=True):
             msgspec.structs.replace(one.invoke, type=OpType.OK, value={RETURNED: None})
             for one in creations
         )
-        within_s, first = options.eventually_within_s, options.unique_from + _FINAL_NUMBERS
+        within_s, first = options.eventually_within_s, options.unique_from + FINAL_NUMBERS
         return OnlyReads(self.promise, self.marks, within_s, made, first)
 
 
@@ -162,7 +162,7 @@ def workload_of(
         return Planning(_main_phase(promise, marks, options))
 
     def final_phase(options: PromiseOptions, concurrency: int, recorded: Iterable[Op]) -> Generator:
-        within_s, first = options.eventually_within_s, options.unique_from + _FINAL_NUMBERS
+        within_s, first = options.eventually_within_s, options.unique_from + FINAL_NUMBERS
         return Planning(FinalPhase(promise, marks, within_s, recorded, first))
 
     def also_checked(options: PromiseOptions) -> list[Promises]:

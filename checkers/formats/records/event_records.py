@@ -4,7 +4,7 @@ from typing import Any, Final
 
 import msgspec
 
-from labrys.checkers.formats.event import Events, _is_transaction
+from labrys.checkers.formats.event import Events, is_transaction
 from labrys.checkers.formats.keyed import ASKING
 from labrys.checkers.formats.records import guess
 from labrys.checkers.formats.records.layout import USUAL, on_line, word_of
@@ -125,7 +125,7 @@ class _Reader:
         fields, plan, _ = record
         value = plan.get(fields, "value")
         if (self._lacks_function and type(value) is list) or (
-            "f" not in plan.paths and _is_transaction(value)
+            "f" not in plan.paths and is_transaction(value)
         ):
             return "txn"
         return self._records.function(record)

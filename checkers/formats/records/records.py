@@ -170,7 +170,7 @@ class Records:
             if role == "error":
                 error = error or fields[path]
                 if path == "error" and plan.is_ours and plan.word == "ok":
-                    continue  # that is for `_assert_ok_without_error`, as in events like ours
+                    continue  # that is for `assert_ok_without_error`, as in events like ours
             words.append((role, path, word_of(fields.get(path))))
         value = self._returned(record, f, asked, words)
         about = (f, *words)

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Any, Final, NamedTuple
 
-from labrys.checkers.formats.event import Events, _assert_ok_without_error, events_of
+from labrys.checkers.formats.event import Events, assert_ok_without_error, events_of
 from labrys.checkers.formats.records.layout import USUAL, Layout, word_of
 from labrys.checkers.formats.records.names import RESULT, function_of
 from labrys.checkers.formats.records.outcome import is_invocation
@@ -20,7 +20,7 @@ from labrys.checkers.formats.records.plan import TIMES, meaning_at
 from labrys.checkers.formats.text_file import LineError
 from labrys.checkers.text import counted
 
-_DELIMITERS: Final = {"csv": ",;|", "tsv": "\t"}
+DELIMITERS: Final = {"csv": ",;|", "tsv": "\t"}
 _TITLE_LINES_MAX: Final = 20
 _NAME: Final = re.compile(r"[^\W\d][\w .()\[\]/?-]{0,40}")
 _VALUES: Final = ("value", "input", "output", "expected", "new", RESULT)
@@ -46,7 +46,7 @@ class Header(NamedTuple):
 
 def format_of(head: str) -> str | None:
     """Return `csv` or `tsv` for a text that begins as such a table does, or else None."""
-    header = header_of(head, "".join(_DELIMITERS.values()), USUAL)
+    header = header_of(head, "".join(DELIMITERS.values()), USUAL)
     if header is None or (header.line > 1 and not header.is_sure):
         return None
     return "tsv" if header.delimiter == "\t" else "csv"
@@ -78,7 +78,7 @@ def read_table(text: bytes, form: str, layout: Layout = USUAL) -> Events:
     """Read the events or whole operations of a table. Raises `LineError`."""
     values, torn, guesses = table_values(text, form, layout)
     events = events_of(values, torn=torn, layout=layout)
-    _assert_ok_without_error(events)
+    assert_ok_without_error(events)
     return events._replace(guesses=events.guesses | guesses)
 
 
@@ -87,7 +87,7 @@ def table_values(
 ) -> tuple[list[tuple[dict[str, Any], int]], bool, frozenset[str]]:
     """Return the records of a table with their lines, whether it is torn, and the guesses."""
     text = data.decode()
-    header = header_of(text[: 1 << 16], _DELIMITERS[form], layout)
+    header = header_of(text[: 1 << 16], DELIMITERS[form], layout)
     if header is None:
         if not text.strip():
             return [], False, frozenset()

@@ -8,13 +8,13 @@ import codecs
 from collections.abc import Iterable, Iterator
 from typing import Final, NamedTuple
 
-from labrys.checkers.formats.edn_lines import _read_pieces
-from labrys.checkers.formats.event import Events, _assert_ok_without_error
+from labrys.checkers.formats.edn_lines import read_pieces
+from labrys.checkers.formats.event import Events, assert_ok_without_error
 from labrys.checkers.formats.event_lines import EventFile
-from labrys.checkers.formats.intervals import _entries_of, _in_order
-from labrys.checkers.formats.read import _FIXED, _read_pairs, _read_text
+from labrys.checkers.formats.intervals import entries_of, in_order
+from labrys.checkers.formats.read import FIXED, read_pairs, read_text
 from labrys.checkers.formats.records.records import MIXED_KEYS
-from labrys.checkers.formats.records.table import _DELIMITERS, header_of
+from labrys.checkers.formats.records.table import DELIMITERS, header_of
 from labrys.checkers.formats.streaming.spool import in_batches
 from labrys.checkers.formats.streaming.store import Entry, Store
 from labrys.checkers.long.register import Unfit
@@ -34,8 +34,8 @@ def read_in_pieces(file: EventFile, store: Store) -> Read:
     """Put the events of a file into a store. Raises Unfit, and what the readers raise."""
     if file.joined:
         raise Unfit("its files are joined")
-    is_edn = file.form not in ("jsonl", *_DELIMITERS)
-    if file.form in _FIXED or (is_edn and file.layout):
+    is_edn = file.form not in ("jsonl", *DELIMITERS)
+    if file.form in FIXED or (is_edn and file.layout):
         raise Unfit(f"its format is {file.form}")
     seen: list[Events] = []
 
@@ -52,7 +52,7 @@ def read_in_pieces(file: EventFile, store: Store) -> Read:
         raise Unfit(f"it has {MIXED_KEYS}")
     if _WHOLE not in about.guesses:
         return Read(kept, about)
-    ordered, by_time = _in_order(kept, store)
+    ordered, by_time = in_order(kept, store)
     return Read(ordered, about._replace(by_time=by_time))
 
 
@@ -68,8 +68,8 @@ def _together(before: Events, now: Events) -> Events:
 
 
 def _of_edn(file: EventFile) -> Iterator[Events]:
-    for events in _read_pieces(_texts(file)):
-        _assert_ok_without_error(events, are_remarks=True)
+    for events in read_pieces(_texts(file)):
+        assert_ok_without_error(events, are_remarks=True)
         yield events
 
 
@@ -78,11 +78,11 @@ def _of_records(file: EventFile) -> Iterator[Events]:
     header, lines_before, are_whole = None, 0, True
     for lines in _texts(file):
         text = lines if header is None else header + lines
-        found = _read_pairs(text, file.form, file.layout) if are_whole else None
+        found = read_pairs(text, file.form, file.layout) if are_whole else None
         if found is None:
-            events, are_whole = _read_text(text, file.form, file.layout), False
+            events, are_whole = read_text(text, file.form, file.layout), False
         else:
-            pairs = list(_entries_of(found[0]))
+            pairs = list(entries_of(found[0]))
             events = found[1]._replace(ops=[op for op, _ in pairs], lines=[n for _, n in pairs])
         yield events._replace(lines=[lines_before + line for line in events.lines])
         header = _header(lines, file) if header is None else header
@@ -91,9 +91,9 @@ def _of_records(file: EventFile) -> Iterator[Events]:
 
 def _header(lines: bytes, file: EventFile) -> bytes:
     """Return the lines that each piece has to begin with."""
-    if file.form not in _DELIMITERS:
+    if file.form not in DELIMITERS:
         return b""
-    header = header_of(lines.decode(), _DELIMITERS[file.form], file.layout)
+    header = header_of(lines.decode(), DELIMITERS[file.form], file.layout)
     if header is None:
         raise Unfit("the file does not begin with a header row")
     return b"".join(lines.splitlines(keepends=True)[: header.line])

@@ -14,15 +14,15 @@ from typing import IO, Any, Final, NamedTuple
 import msgspec
 
 from labrys.checkers.formats.event_lines import EventFile
-from labrys.checkers.formats.keyed import _by_value, is_keyed
+from labrys.checkers.formats.keyed import entries_by_value, is_keyed
 from labrys.checkers.formats.order import (
-    _about_ties,
-    _numbers_for_names,
-    _Order,
-    _reordered,
-    _with_number,
+    Order,
+    about_ties,
+    numbers_for_names,
+    reordered,
+    with_number,
 )
-from labrys.checkers.formats.read import _EMPTY_READ, _PAIRS, _assert_named, _may_be_absent
+from labrys.checkers.formats.read import EMPTY_READ, PAIRS, assert_named, may_be_absent
 from labrys.checkers.formats.streaming.spool import (
     OnDisk,
     append,
@@ -75,9 +75,9 @@ def normalised(events: EventFile) -> Iterator[Normal]:
 def _is_normal(events: EventFile) -> bool:
     conduct = Conduct()
     try:
-        if events.keyed is None and is_keyed(events._plain()) is not False:
+        if events.keyed is None and is_keyed(events.plain()) is not False:
             return False
-        for batch in events._plain_batches():
+        for batch in events.plain_batches():
             conduct.see(batch)
             conduct.assert_normal()
     except Unfit:
@@ -89,29 +89,29 @@ def _rewritten(events: EventFile, store: Store, file: IO[bytes]) -> Normal:
     from labrys.checkers.formats.streaming.chunks import read_in_pieces  # it loads all readers
 
     entries, about = read_in_pieces(events, store)
-    _assert_named(events.name, about._replace(ops=[*islice(_ops(entries), 1)]), events.layout)
+    assert_named(events.name, about._replace(ops=[*islice(_ops(entries), 1)]), events.layout)
     readings: dict[str, Any] = {"torn": about.torn}
     doubts: dict[Verdict, str] = {}
     keyed = is_keyed(_ops(entries)) if events.keyed is None else events.keyed
     if keyed:
-        entries, readings["keyed"] = _by_value(entries, store), True
+        entries, readings["keyed"] = entries_by_value(entries, store), True
     elif keyed is None:
-        doubts[Verdict.INVALID] = _PAIRS
-    if about.is_foreign and _may_be_absent(_ops(entries), events.layout):
-        doubts[Verdict.INVALID] = _EMPTY_READ
-    if numbers := _numbers_for_names(_ops(entries)):
-        entries = store.keep((_with_number(op, numbers), line) for op, line in entries)
+        doubts[Verdict.INVALID] = PAIRS
+    if about.is_foreign and may_be_absent(_ops(entries), events.layout):
+        doubts[Verdict.INVALID] = EMPTY_READ
+    if numbers := numbers_for_names(_ops(entries)):
+        entries = store.keep((with_number(op, numbers), line) for op, line in entries)
         readings["clients"] = numbers
     try:
-        order, conduct = _Order(entries), _conduct_of(entries, monotonic=True)
+        order, conduct = Order(entries), _conduct_of(entries, monotonic=True)
     except Unfit:
-        order = _reordered(entries, store)
+        order = reordered(entries, store)
         conduct = _conduct_of(order.entries, monotonic=False)
     if order.name == UNTIMED:
         raise Unfit("it has no invocations")
     if order.name:
         readings[ORDER] = order.name
-    for doubt in (*order.doubts, *(_about_ties(entries) if about.by_time else ())):
+    for doubt in (*order.doubts, *(about_ties(entries) if about.by_time else ())):
         doubts[Verdict.INVALID] = doubt.reason
         if not doubt.only_invalid:
             doubts[Verdict.VALID] = doubt.reason

@@ -5,7 +5,7 @@ from typing import Any
 
 from msgspec.structs import force_setattr
 
-from labrys.checkers.history import _COMPARED, FOREVER, HistoryError, _fills, _happened
+from labrys.checkers.history import COMPARED, FOREVER, HistoryError, as_completed, fills
 from labrys.checkers.long.register import Unfit
 from labrys.checkers.op import NEMESIS, Op, OpType
 
@@ -63,7 +63,7 @@ class Conduct:
                     crashed.add(process)
                 elif op.error is not None and op.type is OpType.OK:
                     self._has_ok_with_error = True
-                if op.f in _COMPARED and (op.value is False or op.value != begun.value):
+                if op.f in COMPARED and (op.value is False or op.value != begun.value):
                     self._compare(begun, op)
         if index >= FOREVER:
             raise Unfit("its indices are too large")
@@ -80,15 +80,15 @@ class Conduct:
         happened = as_happened(begun, end)
         if happened is not begun:
             self.happened[begun.index] = happened.value
-            self.is_overruled |= not _fills(begun.value, happened.value)
+            self.is_overruled |= not fills(begun.value, happened.value)
 
 
 def as_happened(begun: Op, end: Op) -> Op:
     """Return an invocation with the value that its completion gives it. Raises Unfit."""
     is_other = end.value is False or (end.value is not None and end.value != begun.value)
-    if end.f not in _COMPARED or not is_other:
+    if end.f not in COMPARED or not is_other:
         return begun
     try:
-        return _happened(begun, end, 0)
+        return as_completed(begun, end, 0)
     except HistoryError as error:
         raise Unfit(str(error)) from None

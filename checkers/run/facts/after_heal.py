@@ -17,7 +17,7 @@ from labrys.checkers.history import FINAL, FOREVER, MAIN, Operation
 from labrys.checkers.op import Op
 from labrys.checkers.promises.promise import Promise
 from labrys.checkers.run.answers import WRONG_ANSWER
-from labrys.checkers.run.errors import _example, _is_mistake, _message, error_code, was_answered
+from labrys.checkers.run.errors import error_code, error_message, example, is_mistake, was_answered
 from labrys.checkers.support.final_phases import FINAL_WRITES, REREADS
 from labrys.checkers.text import json_text
 
@@ -48,7 +48,7 @@ class Declared(NamedTuple):
 
 def refers_to_leader(completion: Op) -> bool:
     """Whether an error says that the node is a follower, rather than that it is broken."""
-    code, message = error_code(completion), _message(completion)
+    code, message = error_code(completion), error_message(completion)
     return bool(FOLLOWER_CODE.search(code) or _FOLLOWER_MESSAGE.search(message))
 
 
@@ -76,7 +76,7 @@ class _Failures:
 
     def in_words(self, noun: str) -> str:
         ((code, _),) = self.codes.most_common(1)
-        text = " ".join(_example(self._examples[code]).removeprefix(": ").split())
+        text = " ".join(example(self._examples[code]).removeprefix(": ").split())
         error = f"{code} ({text})" if text else code
         return f"0 of {self.codes.total():,} {noun} succeeded, mostly with the error {error}"
 
@@ -309,7 +309,7 @@ class AfterHeal:
         saw_too_little = not usual and len(self._of_all.serving_at_first) < 2
         if self._followers_refuse and (self._is_scripted or saw_too_little):
             seen = _codes(self._failed.values())
-            usual |= {code for code in seen if not ("timeout" in code.lower() or _is_mistake(code))}
+            usual |= {code for code in seen if not ("timeout" in code.lower() or is_mistake(code))}
         evident = self._evident_followers() if saw_too_little else set()
         return sorted(
             node
@@ -344,7 +344,7 @@ class AfterHeal:
         codes = _codes([*self._failed.values(), *self._refused_by_node.values()])
         if WRONG_ANSWER in codes:
             return "the answers have a wrong form"
-        return next((f"the client raised {code}" for code in codes if _is_mistake(code)), None)
+        return next((f"the client raised {code}" for code in codes if is_mistake(code)), None)
 
     def silent_in_words(self) -> dict[str, str]:
         """Say how each node failed that serves no reads, or else no writes."""

@@ -20,7 +20,7 @@ GRADUAL: Final = frozenset({"restart", "age"})
 """The faults that act on the nodes for seconds before the ledger calls them applied."""
 _LOSES_NOTHING: Final = "fragment"
 """This fault only does what a healthy network may do, so it accounts for no error."""
-_SETTLE_NS: Final = 2_000_000_000
+SETTLE_NS: Final = 2_000_000_000
 """For this long after a fault, nodes may still be starting or changing their leader."""
 
 
@@ -83,4 +83,4 @@ class Calm:
         elif not operation.is_fail:
             self._reconnected.discard(operation.process)  # it is never used again
         since_ns = operation.invoke.time - self._periods.ends_ns[count - 1]
-        return is_connected and (phase == FINAL or since_ns >= _SETTLE_NS)
+        return is_connected and (phase == FINAL or since_ns >= SETTLE_NS)

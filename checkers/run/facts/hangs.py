@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 from labrys.checkers.history import FINAL, Operation
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.promises.promise import Kind, Promise
-from labrys.checkers.run.errors import _is_answer, _is_mistake, error_code
+from labrys.checkers.run.errors import error_code, is_answer, is_mistake
 from labrys.checkers.support.final_phases import FINAL_WRITES, REREADS
 
 _FINAL_PHASES: Final = (FINAL, FINAL_WRITES, REREADS)
@@ -64,7 +64,7 @@ def find_hang(
             responses[invoke.key, invoke.f] += 1
             serving |= {invoke.node} if is_final else set()
             unanswered.pop(request, None)
-        elif is_final and not _is_mistake(error_code(end)):
+        elif is_final and not is_mistake(error_code(end)):
             unanswered[request].append(invoke)
     answered = {f for _, f in responses}
     hangs = [
@@ -94,7 +94,7 @@ def may_have_hang(final_events: Iterable[Op], promise: Promise | None) -> bool:
 def is_response(completion: Op, promise: Promise | None) -> bool:
     """Whether the service looked at the object, even if it then refused the operation."""
     is_judged = promise is not None and promise.is_answer(completion)
-    return completion.type is OpType.OK or is_judged or _is_answer(completion)
+    return completion.type is OpType.OK or is_judged or is_answer(completion)
 
 
 def _kind(promise: Promise | None, invoke: Op) -> Kind | None:

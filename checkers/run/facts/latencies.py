@@ -11,7 +11,7 @@ from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import Operation
 from labrys.checkers.op import Op
 from labrys.checkers.run.errors import error_code, was_answered
-from labrys.checkers.run.facts.calm import _SETTLE_NS, FaultPeriods
+from labrys.checkers.run.facts.calm import SETTLE_NS, FaultPeriods
 from labrys.checkers.run.facts.times import Interval, Times
 from labrys.checkers.support.fault_effects import losing_requests
 
@@ -57,7 +57,7 @@ class Latencies:
             healed_ns = self._periods.ends_ns[count - 1]
             # A client notices that a fault has broken its connection only when it next uses it.
             if (
-                sent_ns < healed_ns + _SETTLE_NS
+                sent_ns < healed_ns + SETTLE_NS
                 or self._served_ns.get((invoke.node, invoke.f), -1) < healed_ns
                 or self._used_ns.get(invoke.process, sent_ns) < healed_ns
             ):

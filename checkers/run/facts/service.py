@@ -27,8 +27,8 @@ class Service:
         """How long labrys took to prepare the final reads, which is not the store's time."""
         self._timeline = Timeline(evidence, traffic)
         self._spans = spans = self._timeline.spans
-        self._leaders = evidence._leaders
-        self._failovers = dict(lost_leaders(spans, evidence._leaders, traffic.roles))
+        self._leaders = evidence.leaders
+        self._failovers = dict(lost_leaders(spans, evidence.leaders, traffic.roles))
         self._moments = sorted({-1, *(at for each in spans for at in (each.start_ns, each.end_ns))})
         self._sent_ns = [FOREVER] * len(self._moments)
         self._served_ns = [FOREVER] * len(self._moments)

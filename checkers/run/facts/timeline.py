@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Final, NamedTuple
 
 from labrys.checkers.checker import Evidence
-from labrys.checkers.history import _FAIL, _OK, FOREVER, Operation
+from labrys.checkers.history import FAIL, FOREVER, OK, Operation
 from labrys.checkers.op import Op
 from labrys.checkers.promises.promise import NOT_YET
 from labrys.checkers.run.errors import error_code, was_answered
@@ -60,7 +60,7 @@ class Timeline:
         """The single waits of at least `kept_from_ns` are kept in `reads` and `writes`."""
         self.reads, self.writes = Waits(kept_from_ns), Waits(kept_from_ns)
         self.spans = spans_of(evidence.faults)
-        self.standstills = Times(evidence._standstills)
+        self.standstills = Times(evidence.standstills)
         self.end_ns = self.last_sent_ns = 0
         self._traffic = traffic
         self._nodes: dict[bool, set[str | None]] = {True: set(), False: set()}
@@ -91,7 +91,7 @@ class Timeline:
         self.last_sent_ns, end_ns = invoke.time, (end or invoke).time
         is_write = needs_writing = not self._traffic.is_read(invoke)
         is_served = end is not None
-        if end is not None and end.type is not _OK:
+        if end is not None and end.type is not OK:
             needs_writing = is_write and error_code(end) not in _ONLY_READ
             is_served = serves(operation)
         self._nodes[is_write].add(invoke.node)
@@ -142,7 +142,7 @@ class Timeline:
         is_refusal = (
             not is_served
             and end is not None
-            and end.type is _FAIL
+            and end.type is FAIL
             and (traffic.followers_refuse or refers_to_leader(end))
         )
         return Tries(invoke.node, is_refusal, sent_ns, sent_ns, until_ns, (invoke.index,) * 2)

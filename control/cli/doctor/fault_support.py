@@ -12,7 +12,7 @@ from labrys.control.cli.doctor.machine import asked_for
 from labrys.control.environments import registry as environments
 from labrys.control.environments.backends import LOCAL, backend_of
 from labrys.control.nemesis.disks import layer
-from labrys.control.nemesis.nemesis import _KINDS, PACKAGES
+from labrys.control.nemesis.nemesis import KINDS, PACKAGES
 from labrys.control.nemesis.network.rule_fault import RuleFault
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.run.fault_trial import NODES, try_faults
@@ -64,7 +64,7 @@ def _of_messages() -> Iterator[Row]:
     """Yield the faults that programs written for Maelstrom can have, as real processes."""
     from labrys.control.systems.builtin.maelstrom import Maelstrom
 
-    for kind, package in _KINDS.items():
+    for kind, package in KINDS.items():
         is_offered = package.is_offered(LOCAL.env) and layer.NEED not in package.needs
         if not is_offered or package.refusal(Maelstrom, {}) is not None:
             continue
@@ -102,7 +102,7 @@ def print_table(what: str | None, hosts: Sequence[str] = (), *, as_json: bool) -
                     click.echo(f"{name}: {', '.join(kinds)}: {reason}")
     lacks = any(
         reason is not None
-        and _KINDS[row.fault].is_offered(name)
+        and KINDS[row.fault].is_offered(name)
         and row.fault not in backend_of(name).refused_faults
         for row in rows
         for name, reason in row.environments.items()

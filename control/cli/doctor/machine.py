@@ -77,7 +77,7 @@ def _try_docker(*, quiet: bool, as_json: bool) -> int:
     from labrys.control.environments.docker.node_image import ensure_image
     from labrys.control.run.fault_trial import try_faults
 
-    environments._assert_engine_is_near(DOCKER.env)
+    environments.assert_engine_is_near(DOCKER.env)
     place, faults = _environment(DOCKER.env), list[Fact]()
     if place.ok:
         try:

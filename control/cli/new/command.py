@@ -12,7 +12,7 @@ from typing import Any, Final
 
 import click
 
-from labrys.control.base.stored_file import _release_comment
+from labrys.control.base.stored_file import release_comment
 from labrys.control.errors import MachineError, UsageError
 
 _NAME: Final = re.compile(r"[a-z][a-z0-9_]{0,39}")
@@ -124,10 +124,10 @@ def write_for_compose(
     path, is_guessed = folder / f"{name}.py", is_app is None
     files = [file] if isinstance(file, Path) else file
     if is_app is None:
-        is_app = new_compose._has_application(files)
+        is_app = new_compose.has_application(files)
     client = _client(name, is_app)
     text, command = new_compose.text(_class_name(name), path, file, client, is_app=is_app)
-    choices = new_compose._choices(files, is_app)
+    choices = new_compose.choices(files, is_app)
     _write_one(path, text, command, is_app)
     click.echo("\n".join(choices))
     if is_guessed:
@@ -144,9 +144,7 @@ def _write_for_image(name: str, folder: Path, image: str, is_app: bool) -> int:
 
     _assert_usable(name)
     path, client = folder / f"{name}.py", _client(name, is_app)
-    _write_one(
-        path, *new_compose._for_image(_class_name(name), path, image, client, is_app), is_app
-    )
+    _write_one(path, *new_compose.for_image(_class_name(name), path, image, client, is_app), is_app)
     return 0
 
 
@@ -181,7 +179,7 @@ def write_job(
     from labrys.control.cli.new.ci import job as new_ci
     from labrys.control.cli.new.ci.variables import variables_read
 
-    job = new_ci._place_of(service, folder)
+    job = new_ci.place_of(service, folder)
     if job.exists():
         raise UsageError(
             f"{job} already exists; rename it, run this command again, and then merge the two files"
@@ -235,7 +233,7 @@ def _write_job_here(
                 tested["services"] = defaults["services"]
             else:
                 has_roles = name is not None and issubclass(find_system(tested["system"]), Stack)
-                tested |= new_compose._fields_for(new_compose._services_in(compose), has_roles)
+                tested |= new_compose.fields_for(new_compose.services_in(compose), has_roles)
         _write({suite: _nightly_suite.text(tested, defaults)})
         yield "wrote", suite
     specs = [cell.spec for cell in read_suite(suite).cells]
@@ -244,14 +242,14 @@ def _write_job_here(
             f"--compose: the existing {suite} does not test a compose file; rename it so that "
             "labrys can write a new one"
         )
-    needs = new_ci._needs_of(specs, given, read)
+    needs = new_ci.needs_of(specs, given, read)
     files: dict[Path, str | bytes] = {}
     for package in needs.packages:
         if package.copy_of is not None:
             copy, wheel = Path(package.requirement), package.copy_of.read_bytes()
             if not copy.is_file() or copy.read_bytes() != wheel:
                 files[copy] = wheel
-    files[new_ci._place_of(service, Path())] = new_ci._job(service, suite, needs)[1]
+    files[new_ci.place_of(service, Path())] = new_ci.job_with(service, suite, needs)[1]
     for path in _write(files):
         yield "wrote", path
     yield "it tests", ", ".join(sorted({short_name(spec.system) for spec in specs}))
@@ -260,7 +258,7 @@ def _write_job_here(
         if names:
             yield "installs", f"{', '.join(names)} (with {tool})"
     if needs.variables:
-        yield "warning", f"the test {new_ci._about_variables(service, needs.variables)}"
+        yield "warning", f"the test {new_ci.about_variables(service, needs.variables)}"
     for doubt in needs.doubts:
         yield "warning", doubt
     yield "try it", f"labrys suite {suite}"
@@ -313,7 +311,7 @@ def _write(files: Mapping[Path, str | bytes]) -> tuple[Path, ...]:
 
 def _with_release(text: str) -> str:
     """A system file loses a blank line in return, so that it keeps the manual's line numbers."""
-    return _release_comment() + text.replace("\n\nfrom labrys", "\nfrom labrys", 1)
+    return release_comment() + text.replace("\n\nfrom labrys", "\nfrom labrys", 1)
 
 
 def _class_name(name: str) -> str:

@@ -10,10 +10,10 @@ from typing import Any, Final
 from labrys.control.cli.new import roles as _new_roles
 from labrys.control.cli.new.application import STORE_PORTS, Application
 from labrys.control.environments.docker.containers import from_image
-from labrys.control.environments.docker.containers.compose import _entries
+from labrys.control.environments.docker.containers.compose import entries_of
 from labrys.control.errors import UsageError
 from labrys.control.spec.compose import model as compose_model
-from labrys.control.spec.compose.file import _obstacle
+from labrys.control.spec.compose.file import service_obstacle
 from labrys.control.systems.registry import SYSTEMS
 
 _PORT: Final = 8000
@@ -116,8 +116,8 @@ def text(
     UsageError for an invalid compose `file`.
     """
     files = [file] if isinstance(file, Path) else file
-    services = _services_in(files)
-    fields, tiers = _fields_for(services, is_app), _tiers_in(services, is_app)
+    services = services_in(files)
+    fields, tiers = fields_for(services, is_app), _tiers_in(services, is_app)
     nodes = fields.get("services") or [name for tier in tiers for name in tier.services]
     first = services[_new_roles.serving(tiers).services[0] if tiers else nodes[0]]
     port = (tiers and _new_roles.serving(tiers).port) or port_of(first)
@@ -149,9 +149,9 @@ def text(
     return head + body, f"{start} {more}"
 
 
-def _choices(files: Sequence[Path], is_app: bool) -> list[str]:
+def choices(files: Sequence[Path], is_app: bool) -> list[str]:
     """Return the lines that say what the system's file makes of each service."""
-    services = _services_in(files)
+    services = services_in(files)
     if tiers := _tiers_in(services, is_app):
         return _new_roles.choices(tiers, Application(services, _ports_of), services)
     nodes = nodes_among(services)
@@ -176,9 +176,9 @@ def _with_todos(client: str) -> str:
     return client
 
 
-def _has_application(files: Sequence[Path]) -> bool:
+def has_application(files: Sequence[Path]) -> bool:
     """Whether the file is most likely about an application, and not about a database."""
-    services = _services_in(files)
+    services = services_in(files)
     application, whole = Application(services, _ports_of), _tiers_in(services, is_app=True)
     if len(whole) > 1:
         front = _new_roles.serving(whole).services[0]
@@ -200,7 +200,7 @@ def _image_name(service: Mapping[str, Any]) -> str:
     return str(service.get("image", "")).rpartition("/")[2].partition(":")[0]
 
 
-def _services_in(files: Sequence[Path]) -> Mapping[str, Any]:
+def services_in(files: Sequence[Path]) -> Mapping[str, Any]:
     """Return the services of compose files, without those of profiles that only add tools."""
     every = compose_model.files_of([*map(str, files)])
     model = compose_model.read(every)
@@ -209,7 +209,7 @@ def _services_in(files: Sequence[Path]) -> Mapping[str, Any]:
     return {name: service for name, service in services.items() if name in wanted}
 
 
-def _fields_for(services: Mapping[str, Any], is_app: bool) -> dict[str, list[Any]]:
+def fields_for(services: Mapping[str, Any], is_app: bool) -> dict[str, list[Any]]:
     """Return `services` for a spec, and `ports` and `without` if these services need them.
 
     An application has roles in place of the first two.
@@ -222,7 +222,9 @@ def _fields_for(services: Mapping[str, Any], is_app: bool) -> dict[str, list[Any
     fields: dict[str, list[Any]] = {
         "services": [] if tiers else nodes,
         "ports": [its[0] for its in ports if differ and not tiers],
-        "without": [name for name in others if _obstacle({"services": services}, name, nodes)],
+        "without": [
+            name for name in others if service_obstacle({"services": services}, name, nodes)
+        ],
     }
     return {field: values for field, values in fields.items() if values}
 
@@ -233,10 +235,10 @@ def _tiers_in(services: Mapping[str, Any], is_app: bool) -> list[_new_roles.Tier
 
 
 def _count(names: Sequence[str], services: Mapping[str, Any]) -> int:
-    return sum(len(_entries(name, services[name])) for name in names)
+    return sum(len(entries_of(name, services[name])) for name in names)
 
 
-def _for_image(
+def for_image(
     class_name: str, path: Path, image: str, client: str, is_app: bool
 ) -> tuple[str, str]:
     """Return the same for an image. Raises UsageError for what cannot be the name of one."""
@@ -272,7 +274,7 @@ def _servers(services: Mapping[str, Any]) -> list[list[str]]:
         image = json.dumps(service.get("build") or service.get("image"), sort_keys=True)
         groups.setdefault(image, []).append(name)
     usable = [
-        [name for name in group if not _obstacle({"services": services}, name, ())] or group
+        [name for name in group if not service_obstacle({"services": services}, name, ())] or group
         for group in groups.values()
     ]
     servers = [[name for name in group if not _is_job(name, group, services)] for group in usable]

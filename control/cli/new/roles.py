@@ -8,7 +8,7 @@ from itertools import takewhile
 from typing import Any, Final, NamedTuple
 
 from labrys.control.cli.new.application import Application
-from labrys.control.spec.scenario.roles import _named_like
+from labrys.control.spec.scenario.roles import named_like
 from labrys.control.systems.roles.checks import is_free
 
 _WORKER: Final = re.compile(r"worker|celery|sidekiq|consumer|scheduler|cron")
@@ -88,7 +88,7 @@ def workers_among(group: Sequence[str], services: Mapping[str, Any]) -> list[str
 def declared(tier: Tier, services: Mapping[str, Any], *, is_last: bool) -> str:
     """Return the line of a class that declares the role. The class has the port for clients."""
     words = [f"port={tier.port}"] if tier.port and not tier.serves else []
-    if _named_like(tier.role, services) != [*tier.services]:
+    if named_like(tier.role, services) != [*tier.services]:
         named = tier.services if len(tier.services) > 1 else tier.services[0]
         words.append(f"service={json.dumps(named)}")
     words += ["serves=True"] if tier.serves and not is_last else []

@@ -28,17 +28,19 @@ def ensure(needed: Sequence[metadata.Distribution], say: Callable[[str], None]) 
     tag = f"{REPOSITORY}:{digest.hexdigest()[:12]}"
     try:
         with closing(engine.connect()) as client:
-            if node_image._exists(client, tag):
+            if node_image.exists(client, tag):
                 return tag
-            with node_image._work_folder(say) as work:
-                if node_image._exists(client, tag):
+            with node_image.work_folder(say) as work:
+                if node_image.exists(client, tag):
                     return tag
                 say(f"image: building {tag}, because labrys or the packages of the test are new")
                 (context := work / "context").mkdir()
-                shutil.copy(node_image._recipe() / "Dockerfile.desktop", context / "Dockerfile")
-                python = node_image._python_of(client, base, work)
+                shutil.copy(
+                    node_image.image_recipe() / "Dockerfile.desktop", context / "Dockerfile"
+                )
+                python = node_image.python_of(client, base, work)
                 packages.make_wheels(needed, python, context / "wheels", say)
-                node_image._build_folder(client, context, base, tag, work)
+                node_image.build_folder(client, context, base, tag, work)
     except (DockerException, OSError) as error:  # The errors of requests are OSErrors.
         raise MachineError(f"image: cannot build {tag}: {error}") from error
     return tag

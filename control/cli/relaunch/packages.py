@@ -84,7 +84,7 @@ def make_wheels(
         if package.name == _LABRYS:
             _pack(package, contents(), into)
         elif package.name == "pip":  # The installed one may be too old for the container's Python.
-            wheels._download(python, into, _WHOSE, ["pip"])
+            wheels.download(python, into, _WHOSE, ["pip"])
         elif "-none-any" not in (package.read_text("WHEEL") or ""):
             compiled.append(package)
         elif '"editable": true' not in (package.read_text("direct_url.json") or ""):
@@ -92,7 +92,7 @@ def make_wheels(
 
     def download(some: Iterable[metadata.Distribution]) -> None:
         pins = [f"{package.name}=={package.version}" for package in some]
-        wheels._download(python, into, _WHOSE, ["--no-deps", *pins])
+        wheels.download(python, into, _WHOSE, ["--no-deps", *pins])
 
     download(package for package in compiled if package.name in own)
     for package in (package for package in compiled if package.name not in own):

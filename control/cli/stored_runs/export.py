@@ -21,7 +21,7 @@ from labrys.control.judging.offline.file_run import HistoryFile
 from labrys.control.report.bug_report.document import bug_report, report_of
 from labrys.control.report.page import file_page, report_page
 from labrys.control.report.trace import trace
-from labrys.control.store.run_directory import RunDirectory, _write_pieces, find_run, is_stream
+from labrys.control.store.run_directory import RunDirectory, find_run, is_stream, write_pieces
 from labrys.control.store.run_files import read_run
 
 _PIECE_LINES: Final = 1_000
@@ -35,22 +35,22 @@ def export_run(
     key: str | None,
     output: Path | None,
     as_json: bool,
-    _file: HistoryFile | None = None,
+    file: HistoryFile | None = None,
 ) -> None:
     """Write a run or file in one of `FORMATS` to `output`, or to standard output without one."""
     if as_json and output is None:
         raise UsageError("--json: its output would mix with the exported run; add --output FILE")
     if key is not None and form != "edn":
         raise UsageError("--key: requires --format edn; the other formats show all keys")
-    if _file is None:
+    if file is None:
         run = find_run(reference, runs_dir)
         source = run.path
         content = _edn(run, key) if form == "edn" else [_CONTENT[form](run)]
     else:
-        run, source = None, Path(_file.names[0])
-        if output is not None and output.resolve() in {Path(one).resolve() for one in _file.names}:
+        run, source = None, Path(file.names[0])
+        if output is not None and output.resolve() in {Path(one).resolve() for one in file.names}:
             raise UsageError(f"--output {output}: this would overwrite the history file itself")
-        content = _file_content(_file, form, key)
+        content = _file_content(file, form, key)
     if output is None:
         for piece in content:
             click.echo(piece, nl=False)
@@ -66,7 +66,7 @@ def export_run(
             size_bytes += len(piece)
             yield piece
 
-    _write_pieces(output, counted())
+    write_pieces(output, counted())
     say = partial(click.echo, err=is_stream(output))  # which may be standard output
     recheck = _recheck(run, output, key) if run is not None and form == "edn" else None
     if as_json:
@@ -91,15 +91,15 @@ def _file_content(file: HistoryFile, form: str, key: str | None) -> Iterable[byt
 def _edn(run: RunDirectory, key: str | None) -> Iterable[bytes]:
     """A short history is converted at once, so that an error in it leaves no partial output."""
     comment = run_comment(_level_of(run))
-    pieces = run._from_events(lambda events: _as_edn(events, run.history, key, comment))
-    return pieces if run._is_long() else [*pieces]
+    pieces = run.from_events(lambda events: _as_edn(events, run.history, key, comment))
+    return pieces if run.is_long() else [*pieces]
 
 
 def _level_of(run: RunDirectory) -> str | None:
     """Return the level that the run has recorded. The system's file may not be run for it."""
     try:
         checkers = run.stored_results().checkers
-        stated = run._spec_unchecked().workload_options.get("level") if run.has_spec else None
+        stated = run.spec_unchecked().workload_options.get("level") if run.has_spec else None
     except UsageError:  # The history of a damaged run can still be exported.
         return None
     if "convergence" in checkers:
@@ -112,9 +112,9 @@ def _as_edn(
     events: Events, path: Path | str, key: str | None, comment: str = ""
 ) -> Iterator[bytes]:
     try:
-        if key is not None and not any(op.is_client for op in of_keys(events._batches, [key])):
+        if key is not None and not any(op.is_client for op in of_keys(events.batches, [key])):
             raise UsageError(f"--key {key}: {path} has no operation on this key")
-        ops = iter(events) if key is None else of_keys(events._batches, [key], with_nemesis=True)
+        ops = iter(events) if key is None else of_keys(events.batches, [key], with_nemesis=True)
         for lines in in_batches(jepsen_lines(ops, key=key), _PIECE_LINES):
             text, comment = (
                 "".join(f"{line}\n" for line in lines).replace("\n", f"{comment}\n", 1),
@@ -146,9 +146,9 @@ def _recheck(run: RunDirectory, output: Path, key: str | None) -> str:
     """Return the command that checks the exported file like the run."""
     words = ["labrys", "check", str(output), "--format", "jepsen-edn"]
     if run.has_spec:
-        words += ["--workload", run._spec_unchecked().workload]
+        words += ["--workload", run.spec_unchecked().workload]
     # The export has refused a history in which only some operations have a key.
-    first = run._from_events(lambda events: next((op for op in events if op.is_client), None))
+    first = run.from_events(lambda events: next((op for op in events if op.is_client), None))
     if key is None and (first is None or first.key is not None):
         words.append("--keyed")
     return shlex.join(words)

@@ -15,7 +15,7 @@ _AROUND_NS: Final = 500_000_000
 
 def with_partner(history: Events, index: int) -> dict[int, Op]:
     """Return an event and its invocation or completion, by index. Raises UsageError."""
-    if not (found := search.with_partners(history._batches, [index])):
+    if not (found := search.with_partners(history.batches, [index])):
         last = len(history) - 1
         raise UsageError(f"--around {index}: no such operation; the last one is {last}")
     return {op.index: op for op in found}
@@ -46,7 +46,7 @@ def filtered(
             return False
         return all(search.may_have(lines, word) for word in words)
 
-    for op in chain.from_iterable(history._batches(is_wanted)):
+    for op in chain.from_iterable(history.batches(is_wanted)):
         if (
             (key is None or op.key == key)
             and (process is None or str(op.process) == process)

@@ -22,7 +22,7 @@ from labrys.control.report.terminal.status import status_facts, status_of
 from labrys.control.spec.project.tested import read_tested
 from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory, all_runs, find_run
-from labrys.control.store.run_files import RunFiles, _read_spec
+from labrys.control.store.run_files import RunFiles, read_spec
 from labrys.control.store.run_state import SPEC
 
 _ALIGNED_EVENTS = 20_000
@@ -106,7 +106,7 @@ def show_file(run: RunFiles, *, as_json: bool) -> None:
 
 def _commands(run: RunDirectory) -> dict[str, str]:
     """Return those of a run's results, as they work from here."""
-    spec = _read_spec(run.path / SPEC, None, [])
+    spec = read_spec(run.path / SPEC, None, [])
     results = from_here(RunFiles(run.path, spec, run.stored_results())).results
     commands = {"rerun": results.rerun, "recheck": results.recheck}
     return {name: command for name, command in commands.items() if command}
@@ -115,7 +115,7 @@ def _commands(run: RunDirectory) -> dict[str, str]:
 def print_history(reference: str, runs_dir: Path, *, as_json: bool, **filters: Any) -> None:
     """Print the ops of a run that pass all filters, one line each."""
     run = find_run(reference, runs_dir)
-    history = run._read(lambda path: LongHistory(path) if is_long(path) else read_history(path))
+    history = run.read(lambda path: LongHistory(path) if is_long(path) else read_history(path))
     try:
         print_ops(history, run.history, as_json=as_json, **filters)
     except HistoryError as error:

@@ -116,7 +116,7 @@ def labels(run_dir: Path, node: str | None = None) -> dict[str, str]:
 @functools.cache
 def _controller() -> str | None:
     """Return the id of the container that labrys runs in, if this engine has started it."""
-    if own := ownership._own_container():
+    if own := ownership.own_container():
         with (
             contextlib.suppress(MachineError, DockerException, requests.RequestException),
             contextlib.closing(connect()) as client,
@@ -125,7 +125,7 @@ def _controller() -> str | None:
     return None
 
 
-def _is_controller_gone(client: docker.DockerClient, found: Mapping[str, str]) -> bool:
+def is_controller_gone(client: docker.DockerClient, found: Mapping[str, str]) -> bool:
     """Whether the owner of these labels ran in a container that has ended since."""
     if _CONTROLLER not in found:
         return False

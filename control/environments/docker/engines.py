@@ -60,7 +60,7 @@ def will_be_near() -> bool:
 
     Podman creates the bridge only when the first container starts.
     """
-    if not is_podman() or is_in_virtual_machine() or ownership._own_container() is not None:
+    if not is_podman() or is_in_virtual_machine() or ownership.own_container() is not None:
         return False
     return not is_rootless() or relaunched.place() == relaunched.ENGINE
 

@@ -33,7 +33,7 @@ from docker.types import IPAMConfig, IPAMPool, Mount
 
 from labrys.checkers.text import counted
 from labrys.control.environments import ownership
-from labrys.control.environments.archives import _unpack_file, _unpacking_scripts, pack
+from labrys.control.environments.archives import pack, unpack_file, unpacking_scripts
 from labrys.control.environments.base import Output, check, on_nodes, output
 from labrys.control.environments.docker import engine, engines
 from labrys.control.environments.docker.containers.images import images_of, mounted_in
@@ -111,10 +111,10 @@ class ContainerNodes:
     def __init__(self, nodes: tuple[str, ...], run_dir: Path, say: Callable[[str], None]) -> None:
         """`run_dir` is the run directory, which the labels name; `say` gets progress lines."""
         self._nodes = nodes
-        self._run_dir = run_dir.resolve()
+        self.run_dir = run_dir.resolve()
         self._say = say
         self._client: docker.DockerClient | None = None
-        self._containers: dict[str, Container] = {}
+        self.containers: dict[str, Container] = {}
         self._shells: dict[str, Shell] = {}
         self._gate = Gate()
         self._stopped: dict[str, set[str]] = {}
@@ -155,13 +155,13 @@ class ContainerNodes:
         """Upload files to the container, by path below `home(node)`."""
         try:
             with self._gate.passed(node):
-                self._containers[node].put_archive(_HOME, pack(files))
+                self.containers[node].put_archive(_HOME, pack(files))
         except (DockerException, requests.RequestException) as error:
             raise ClusterError(f"{node}: upload failed: {error}") from error
 
     def collect_logs(self, node: str, into: Path) -> None:
         """Copy the files of `log_dir(node)` to `into`; a removed container has none."""
-        container = self._containers.get(node)
+        container = self.containers.get(node)
         if container is not None:
             collect(container, into)
 
@@ -170,13 +170,13 @@ class ContainerNodes:
         for shell in self._shells.values():
             shell.close()
         self._shells.clear()
-        self._containers.clear()
+        self.containers.clear()
         try:
-            with closing(self._engine()) as client:
-                made = engine.labelled(client, f"{engine.RUN}={self._run_dir}")
+            with closing(self.engine()) as client:
+                made = engine.labelled(client, f"{engine.RUN}={self.run_dir}")
                 for message in engine.remove(*made).values():
                     self._say(f"docker: {message}")
-                engine.remove_volumes(client, str(self._run_dir))
+                engine.remove_volumes(client, str(self.run_dir))
         except (MachineError, DockerException, requests.RequestException) as error:
             raise MachineError(f"docker: clean-up failed, run labrys heal: {error}") from error
         finally:
@@ -191,12 +191,12 @@ class ContainerNodes:
         return {}, []
 
     def _under_test(self) -> list[Container]:
-        return engine.labelled(self._engine(), f"{engine.RUN}={self._run_dir}")[0]
+        return engine.labelled(self.engine(), f"{engine.RUN}={self.run_dir}")[0]
 
     @contextmanager
     def _asked(self, node: str, what: str) -> Iterator[Container]:
         """Yield the container of `node`, and turn errors of the engine into ClusterError."""
-        container = self._containers.get(node)
+        container = self.containers.get(node)
         if container is None:
             raise ClusterError(f"{node}: has no container; was it provisioned?")
         try:
@@ -204,7 +204,7 @@ class ContainerNodes:
         except (DockerException, requests.RequestException) as error:
             raise ClusterError(f"{node}: {what} failed: {error}") from error
 
-    def _engine(self) -> docker.DockerClient:
+    def engine(self) -> docker.DockerClient:
         if self._client is None:
             self._client = engine.connect()
         return self._client
@@ -213,7 +213,7 @@ class ContainerNodes:
         self, node: str, image: str, name: str, host: Mapping[str, Any], **more: Any
     ) -> Container:
         """Create and start a container for `node`; `host` are options of its host config."""
-        api = self._engine().api
+        api = self.engine().api
         made = api.create_container(
             image,
             command=["sleep", "infinity"],
@@ -227,13 +227,13 @@ class ContainerNodes:
                 **host,
             ),
             use_config_proxy=False,  # Their network reaches no proxy.
-            **{"labels": engine.labels(self._run_dir, node), **more},
+            **{"labels": engine.labels(self.run_dir, node), **more},
         )
         api.start(made["Id"])
-        return self._engine().containers.get(made["Id"])
+        return self.engine().containers.get(made["Id"])
 
     def _prepare(self, node: str) -> None:
-        container = self._containers[node]
+        container = self.containers[node]
         self._shells[node] = Shell(node, lambda: _Exec(node, container))
         check(node, "creating its folders", self.run(node, f"mkdir -p {_HOME} {_LOGS}"))
 
@@ -266,7 +266,7 @@ class DockerEnvironment(ContainerNodes):
         Small files go through the node's shell, which is ten times as fast as the engine.
         """
         if files and sum(map(len, files.values())) <= _SMALL_BYTES:
-            for script in _unpacking_scripts(files, _HOME):
+            for script in unpacking_scripts(files, _HOME):
                 check(node, "uploading files", self.run(node, script, timeout_s=_SEND_TIMEOUT_S))
             return
         if "fuse" not in self._needs or not files:
@@ -284,13 +284,13 @@ class DockerEnvironment(ContainerNodes):
         """
         image = ensure_image(self._say)
         started = time.monotonic()
-        client = self._engine()
+        client = self.engine()
         prefix = _name()
         try:
             # In a thread, which Ctrl-C does not interrupt: the engine completes an interrupted
             # request too, and the network would appear after `destroy` has looked for it.
             network, self._subnet = on_nodes(
-                (prefix,), lambda name: _make_network(client, name, engine.labels(self._run_dir))
+                (prefix,), lambda name: _make_network(client, name, engine.labels(self.run_dir))
             )[prefix]
             if not is_near(f"{self._subnet}.1"):
                 join(network, f"{self._subnet}.{_CONTROLLER}")
@@ -309,9 +309,9 @@ class DockerEnvironment(ContainerNodes):
             )
         return f"{self._subnet}.{self._nodes.index(node) + 1}"
 
-    def _link_to(self, node: str, argv: Sequence[str]) -> Link:
-        """See `_Linking`."""
-        return _Exec(node, self._containers[node], argv)
+    def link_to(self, node: str, argv: Sequence[str]) -> Link:
+        """See `Linking`."""
+        return _Exec(node, self.containers[node], argv)
 
     def freeze(self, node: str) -> int:
         """Pause the container; return the number of its processes, or 1 if it was paused."""
@@ -340,7 +340,7 @@ class DockerEnvironment(ContainerNodes):
 
     def thaw(self, node: str) -> bool:
         """Unpause the container; return whether it was paused."""
-        if node not in self._containers:
+        if node not in self.containers:
             return False
         with self._asked(node, "thawing it") as container:
             was_paused = _is_paused(container)
@@ -397,7 +397,7 @@ class DockerEnvironment(ContainerNodes):
         return any("apparmor" in option for option in options)
 
     def _start(self, node: str, image: str, prefix: str, network: Network) -> None:
-        api = self._engine().api
+        api = self.engine().api
         may_mount = "fuse" in self._needs
         more = [_CAPABILITIES[need] for need in sorted(self._needs)]
         tunable = Path("/proc/sys/net/ipv4/tcp_rto_max_ms").exists()
@@ -415,7 +415,7 @@ class DockerEnvironment(ContainerNodes):
             "network_mode": network.name,
             "sysctls": _TCP_SYSCTLS if tunable else None,
         }
-        self._containers[node] = self._create(
+        self.containers[node] = self._create(
             node,
             image,
             f"{prefix}-{node}",
@@ -537,7 +537,7 @@ def collect(container: Container, into: Path) -> None:
             return
         except (DockerException, requests.RequestException) as error:
             raise ClusterError(f"{container.name}: cannot copy its logs: {error}") from error
-        _unpack_file(str(container.name), archive, into)
+        unpack_file(str(container.name), archive, into)
 
 
 def _name() -> str:
@@ -560,7 +560,7 @@ def join(network: Network, address: str | None = None) -> bool:
 
     `engine.remove` disconnects it again.
     """
-    if (own := ownership._own_container()) is None:
+    if (own := ownership.own_container()) is None:
         return False
     try:
         network.connect(own, ipv4_address=address)

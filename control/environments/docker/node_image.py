@@ -72,10 +72,10 @@ def ensure_image(say: Say) -> str:
     minute or, with a slow mirror of Debian, many; `say` gets a line at each step. Raises
     MachineError with the reason and the fix.
     """
-    recipe, tag = _recipe(), _tag()
+    recipe, tag = image_recipe(), image_tag()
     with closing(connect()) as client:
         try:
-            if not _exists(client, tag):
+            if not exists(client, tag):
                 _make(client, recipe, tag, say)
         except (DockerException, OSError) as error:  # requests' errors are OSErrors
             raise MachineError(f"image: cannot build {tag}: {error}") from error
@@ -100,11 +100,11 @@ def remove_stale_work() -> list[str]:
     return [str(folder) for folder in mine]
 
 
-def _tag() -> str:
-    return f"{_REPOSITORY}:{_fingerprint(_recipe())}"
+def image_tag() -> str:
+    return f"{_REPOSITORY}:{_fingerprint(image_recipe())}"
 
 
-def _recipe() -> Path:
+def image_recipe() -> Path:
     """Return the folder with Dockerfile and make-base-image, which a wheel also has there."""
     return Path(__file__).resolve().parents[3] / "docker"
 
@@ -115,8 +115,8 @@ def _fingerprint(recipe: Path) -> str:
 
 
 def _make(client: docker.DockerClient, recipe: Path, tag: str, say: Say) -> None:
-    with _work_folder(say) as work:
-        if not _exists(client, tag):
+    with work_folder(say) as work:
+        if not exists(client, tag):
             started = time.monotonic()
             base = _ensure_base(client, recipe, work, say)
             _build(client, recipe, base, tag, work, say)
@@ -124,13 +124,13 @@ def _make(client: docker.DockerClient, recipe: Path, tag: str, say: Say) -> None
 
 
 @contextmanager
-def _work_folder(say: Say) -> Iterator[Path]:
+def work_folder(say: Say) -> Iterator[Path]:
     """Take the build lock and create a folder that `remove_stale_work` finds after a kill."""
     with _one_at_a_time(say), TemporaryDirectory(prefix=_WORK_PREFIX, dir=_PLACE) as work:
         yield Path(work)
 
 
-def _exists(client: docker.DockerClient, tag: str) -> bool:
+def exists(client: docker.DockerClient, tag: str) -> bool:
     try:
         client.images.get(tag)
     except ImageNotFound:
@@ -155,7 +155,7 @@ def _lock_path() -> Path:
 
 
 def _existing_base(client: docker.DockerClient) -> str | None:
-    return next((base for base in (MADE_BASE, PULLED_BASE) if _exists(client, base)), None)
+    return next((base for base in (MADE_BASE, PULLED_BASE) if exists(client, base)), None)
 
 
 def _ensure_base(client: docker.DockerClient, recipe: Path, work: Path, say: Say) -> str:
@@ -204,7 +204,7 @@ def _make_base(client: docker.DockerClient, recipe: Path, work: Path, say: Say) 
     repository, tag = MADE_BASE.split(":")
     client.api.import_image_from_file(str(rootfs), repository=repository, tag=tag)
     rootfs.unlink()
-    if not _exists(client, MADE_BASE):
+    if not exists(client, MADE_BASE):
         raise MachineError(
             f"Docker imported the base system, but the resulting image {MADE_BASE} is missing"
         )
@@ -256,12 +256,12 @@ def _build(
     context.mkdir()
     shutil.copy(recipe / "Dockerfile", context)
     say(f"image: fetching {' and '.join(wheels.NODE_NEEDS)} for {base}")
-    wheels.fetch(_python_of(client, base, work), context / "wheels", "image")
+    wheels.fetch(python_of(client, base, work), context / "wheels", "image")
     say(f"image: building on {base}")
-    _build_folder(client, context, base, tag, work)
+    build_folder(client, context, base, tag, work)
 
 
-def _build_folder(
+def build_folder(
     client: docker.DockerClient, context: Path, base: str, tag: str, work: Path
 ) -> None:
     told: list[str] = []
@@ -284,7 +284,7 @@ def _build_folder(
         raise MachineError(f"image: the engine refused the build: {error}") from error
 
 
-def _python_of(client: docker.DockerClient, base: str, work: Path) -> wheels.Python:
+def python_of(client: docker.DockerClient, base: str, work: Path) -> wheels.Python:
     try:
         told = client.containers.run(
             base,

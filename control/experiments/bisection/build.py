@@ -12,7 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from labrys.control.base.forking import _Child, _children, _kill_tree, _Pipe, _prctl, _ready
+from labrys.control.base.forking import Child, PipeEnd, children, kill_tree, prctl, ready_children
 from labrys.control.base.interruption import Interruption
 
 _POLL_S: Final = 0.1
@@ -23,9 +23,9 @@ _PR_SET_CHILD_SUBREAPER: Final = 36
 
 def run_build(command: str, folder: Path, log: Path, interruption: Interruption) -> int:
     """Run a shell command until it ends or is interrupted, and return its exit code."""
-    keeper = _Child(partial(_keep, command, folder, log), when_orphaned=signal.SIGTERM)
+    keeper = Child(partial(_keep, command, folder, log), when_orphaned=signal.SIGTERM)
     try:
-        while not (_ready([keeper], _POLL_S) or interruption.count):
+        while not (ready_children([keeper], _POLL_S) or interruption.count):
             pass
     finally:
         keeper.interrupt()
@@ -33,9 +33,9 @@ def run_build(command: str, folder: Path, log: Path, interruption: Interruption)
     return code
 
 
-def _keep(command: str, folder: Path, log: Path, pipe: _Pipe, interruption: Interruption) -> None:
+def _keep(command: str, folder: Path, log: Path, pipe: PipeEnd, interruption: Interruption) -> None:
     os.setsid()  # A SIGKILL for the whole group of labrys must spare the keeper.
-    _prctl(_PR_SET_CHILD_SUBREAPER, 1)
+    prctl(_PR_SET_CHILD_SUBREAPER, 1)
     with log.open("wb") as output:
         build = subprocess.Popen(
             command, shell=True, cwd=folder, stdin=subprocess.DEVNULL,
@@ -53,9 +53,9 @@ def _end(build: "subprocess.Popen[bytes]") -> None:
         os.killpg(build.pid, signal.SIGKILL)
         build.wait()
     killed: set[int] = set()
-    while orphans := {*_children(os.getpid())} - killed:
+    while orphans := {*children(os.getpid())} - killed:
         for orphan in orphans:
-            _kill_tree(orphan)
+            kill_tree(orphan)
         killed |= orphans
 
 

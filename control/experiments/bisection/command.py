@@ -12,7 +12,7 @@ import msgspec
 from labrys.checkers import kinds
 from labrys.checkers.run.errors import FAILED_ASSERT
 from labrys.checkers.verdict import Verdict
-from labrys.control.base.interruption import Interrupted, Interruption, _unless_interrupted
+from labrys.control.base.interruption import Interrupted, Interruption, unless_interrupted
 from labrys.control.environments import registry as environments
 from labrys.control.errors import EXIT_INTERRUPTED, LabrysError
 from labrys.control.experiments.attempt import Ended, run_forked
@@ -126,7 +126,7 @@ def _run(
     """Run a revision once and add the result; return None if it is skipped. Only runs that are not
     valid are kept."""
     try:
-        with _unless_interrupted(interruption):
+        with unless_interrupted(interruption):
             prepared = revisions.prepare(revision.name, spec)
     except Interrupted:
         return None
@@ -160,7 +160,7 @@ def _labels(ended: Ended, followed: str | None) -> Sequence[str]:
         followed
         if followed and (each.kind == followed or each.is_among([followed]))
         else (each.name if each.kind in _BROAD_KINDS else each.kind)
-        for each in ended._failures
+        for each in ended.failures
     ]
     return [*dict.fromkeys(labels)] or ended.kinds
 

@@ -13,13 +13,13 @@ from labrys.control.errors import UsageError
 from labrys.control.spec.project import places
 from labrys.control.spec.spec import Spec
 from labrys.control.store.provenance.imports import is_installed, with_imported
-from labrys.control.store.provenance.record import BUILD, _named
+from labrys.control.store.provenance.record import BUILD, files_named_by
 from labrys.control.systems.user_code import file_names
 
 
 def is_part_of(spec: Spec, top: Path) -> bool:
     """Whether a test has files in this checkout, and does not look for the commit by itself."""
-    files = _named(spec)
+    files = files_named_by(spec)
     code = with_imported(file for file in files if file.suffix == ".py")
     if any(BUILD.encode() in file.read_bytes() for file in {*files, *code}):
         return False
@@ -44,7 +44,7 @@ def in_worktree(spec: Spec, top: Path, worktree: Path) -> Iterator[Spec]:
         file = Path(moved(path))
         if file.is_relative_to(top) and not file.is_relative_to(worktree):
             raise UsageError(f"this commit has no {file.relative_to(top)}")
-        return file_names._joined(file, inside)
+        return file_names.joined(file, inside)
 
     fields: dict[str, Any] = {}
     for field, _, _ in places.named_files(msgspec.structs.asdict(spec)):

@@ -15,7 +15,7 @@ from labrys.checkers.verdict import EXIT_CODES, Verdict
 from labrys.control.experiments.bisection import search
 from labrys.control.judging.failures.causes import are_alike
 
-SHOWS_WITHIN: Final = search._CONFIRM
+SHOWS_WITHIN: Final = search.CONFIRM
 """After this number of valid runs a revision is considered to be good."""
 INCONCLUSIVE_MAX: Final = 3
 """After this number of runs without any verdict a revision is skipped."""

@@ -18,7 +18,7 @@ SURE: Final = 0.975
 """The probability at which the search ends. More than 19 in 20, since the rate is a guess, too."""
 RUNS_MAX: Final = 1000
 """More runs would need smaller numbers than a float has."""
-_CONFIRM: Final = 40
+CONFIRM: Final = 40
 """The valid runs that confirm an answer. A bug that shows in 1 of 10 runs passes so many in 1.5 %
 of cases, and a search may give it several chances."""
 _ALWAYS: Final = 0.4

@@ -47,7 +47,7 @@ class Needs(msgspec.Struct, frozen=True):
                 faults = [faults[self.fault]]
             return replace(spec, fault_plan=[each for each in faults if each.kind in self.kinds])
         given = spec.faults if isinstance(spec.faults, dict) else {}
-        left = [_with_only(self.kinds, move) for move in spec.moves]
+        left = [with_only(self.kinds, move) for move in spec.moves]
         options = {kind: given.get(kind) or {} for kind in moves.kinds_of(left)}
         return replace(spec, moves=left, faults=options)
 
@@ -136,7 +136,7 @@ def _listed(words: Sequence[str], conjunction: str) -> str:
     return f"{', '.join(others)} {conjunction} {last}" if others else last
 
 
-def _with_only(kinds: Collection[str], move: Move) -> Move:
+def with_only(kinds: Collection[str], move: Move) -> Move:
     """Return a move without the faults of other kinds."""
     move = move.with_away([kind for kind in move.away if kind in kinds]).with_commands(kinds)
     move = replace(move, under=tuple(each for each in move.under if each.kind in kinds))

@@ -2,13 +2,13 @@
 
 from typing import NamedTuple
 
-from labrys.checkers.fault import _event_text
+from labrys.checkers.fault import event_text
 from labrys.checkers.history import MAIN, History
 from labrys.checkers.wording import ended
 from labrys.control.judging.rules.in_force import Applied, applied
 from labrys.control.nemesis.events import events
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.report.labels import _sides_text
+from labrys.control.report.labels import sides_text
 from labrys.control.store.run_directory import RunDirectory
 
 
@@ -42,7 +42,7 @@ def strikes_of(
             _nodes_of(fault),
             round((fault.start_ns - main_ns) / 1e9, 9),
             fault.plan.get("at", events.TIME) != events.TIME and fault.event is None,
-            _sides_text(fault.plan.get("grudge") or {}, fault.targets) or "",
+            sides_text(fault.plan.get("grudge") or {}, fault.targets) or "",
             _moment_of(fault, history, key) if with_calls and not number else "",
         )
         for number, fault in enumerate(faults)
@@ -65,5 +65,5 @@ def _moment_of(fault: Applied, history: History, key: str | None) -> str:
     ]
     names = sorted({one.f for one in [each for each in during if each.is_info] or during})
     is_telling = fault.event is not None and fault.event["event"] != events.REQUEST
-    event = f" ({_event_text(fault.event or {}, is_brief=True)})" if is_telling else ""
+    event = f" ({event_text(fault.event or {}, is_brief=True)})" if is_telling else ""
     return (f" during {' or '.join(names)}" if names else "") + event

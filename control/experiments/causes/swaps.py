@@ -128,7 +128,7 @@ def _can_hit(spec: Spec, kind: str, nodes: Sequence[str]) -> bool:
     package, system = packages_for(spec.system)[kind], Scenario.of(spec).deployed_system
     roles = {*map(role_of, nodes)}
     is_cut = kind != "partition" or len(nodes) < spec.nodes
-    return is_cut and roles.isdisjoint({*package._spared(system), *package._out_of_reach(system)})
+    return is_cut and roles.isdisjoint({*package.spared(system), *package.out_of_reach(system)})
 
 
 def _all_wait_for(faults: Sequence[PlannedFault], names: Sequence[str]) -> bool:

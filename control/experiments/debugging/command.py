@@ -114,7 +114,7 @@ def look(
     )
     if until_ns is not None and is_at_invariant:
         until_ns += MS_NS
-    is_short = spec._is_listed  # as of a shrunk run
+    is_short = spec.is_listed  # as of a shrunk run
     span = _span(wish, moments, until_ns, is_short=is_short) if wish.diagram else None
     halt = _Halt(run, wish.debug, say, suspect=violation.node if violation else None)
     at_first_line = None if wish.debug is None else halt.at_first_line
@@ -156,7 +156,7 @@ def _drawn_from_record(run: RunDirectory, wish: Wish, say: Callable[[str], None]
     """Write the diagram of a run with real processes, from the messages that it has recorded."""
     spec, moments = run.spec(), Moments(run, _results(run))
     until_ns = None if wish.until is None else moments.named(wish.until, "--until")
-    span = _span(wish, moments, until_ns, is_short=spec._is_listed)
+    span = _span(wish, moments, until_ns, is_short=spec.is_listed)
     trace, full_ns = read_trace(run.path, *span)
     notes = []
     if full_ns is not None and full_ns <= trace.until_ns:
@@ -237,7 +237,7 @@ def _page(
     scenario = Scenario.of(spec)
     diagram = diagram_of(
         trace,
-        traced._from_events(lambda all_: all_.during(trace.since_ns, trace.until_ns, focus.ops)),
+        traced.from_events(lambda all_: all_.during(trace.since_ns, trace.until_ns, focus.ops)),
         read_ledger(traced.ledger),
         nodes=spec.node_names,
         focus=focus,
@@ -276,11 +276,11 @@ class _Halt:
     def act(self, env: BaseEnvironment[Any], session: Session) -> bool:
         """See `Stop`."""
         now = seconds(env.world.now_ns)
-        self.nodes = [machine._inspect() for machine in env.machines.values()]
+        self.nodes = [machine.inspect() for machine in env.machines.values()]
         shown = [each for each in self.nodes if self._debug in (None, each.node)]
         if self._debug is not None and not shown[0].threads:
             machine = env.machines[self._debug]
-            if machine.process is not None and machine._born_ns == self._begun_ns:
+            if machine.process is not None and machine.born_ns == self._begun_ns:
                 self.missed_ns, self._begun_ns = self._begun_ns, None
                 return False
         stacks = _text(own_code_first(shown, self._suspect), is_brief=True)
@@ -300,12 +300,12 @@ class _Halt:
         """See `Stop`."""
         if machine.name != self._debug:
             return
-        self._begun_ns = machine._born_ns
+        self._begun_ns = machine.born_ns
         if self.awaited is not None and machine.process is not None:
             self.awaited = None
             self._say(
                 f"debugger   paused before the first line of {machine.name}'s program (start "
-                f"number {machine._lives}, at {seconds(machine._born_ns)} s)"
+                f"number {machine.lives}, at {seconds(machine.born_ns)} s)"
             )
             machine.process._debug_start(session)
 
@@ -325,7 +325,7 @@ class _Halt:
     def _keep(self, env: BaseEnvironment[Any], folder: Path) -> None:
         """Write the files and the log of each node, and the stacks; all or nothing."""
         fresh, found = folder.with_name(f".{folder.name}"), Found()
-        for each in (*env.world._traffic.of_set_up, *env.world._traffic.exchanges()):
+        for each in (*env.world.traffic.of_set_up, *env.world.traffic.exchanges()):
             watch(each.request + b"\n" + each.response, found)
         try:
             detach(fresh)

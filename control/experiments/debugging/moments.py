@@ -44,7 +44,7 @@ class Moments:
         self._results = results
         findings = [each for _, each in findings_of(results)][:1]
         named = {op for each in findings for op in (*each.ops, each.moment) if op is not None}
-        self._history: History = run._from_events(lambda events: events.named_in_phases(named))
+        self._history: History = run.from_events(lambda events: events.named_in_phases(named))
         self._began_ns = self._history.phases.began_ns
         self.end_ns = max(round(results.get("duration_s", 0) * 1e9) - _LAST_NS, 0)
         self.violation = next(map(self._violation, findings), None)

@@ -14,12 +14,12 @@ from labrys.checkers.op import Op
 from labrys.control.base.interruption import Interrupted, Interruption
 from labrys.control.base.temporary import temporary_folder
 from labrys.control.errors import ClusterError, LabrysError
-from labrys.control.experiments.replay.replay import _difference, compared, ended_early
+from labrys.control.experiments.replay.replay import compared, difference_between, ended_early
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run.lifecycle import run_test
 from labrys.control.sim.base_environment import BaseEnvironment, simulated
 from labrys.control.sim.base_machine import BaseMachine
-from labrys.control.sim.base_stage import BaseStage, _spectator
+from labrys.control.sim.base_stage import SPECTATOR, BaseStage
 from labrys.control.sim.inspection.debugging import Session
 from labrys.control.sim.inspection.tracer import Tracer
 from labrys.control.spec.spec import Spec
@@ -69,7 +69,7 @@ def replayed(
     with temporary_folder("replay") as folder:
         with Interruption().installed() as interruption, ExitStack() as left:
             spectator = _Spectator(span, stop, interruption, left)
-            left.callback(_spectator.reset, _spectator.set(spectator.attach))
+            left.callback(SPECTATOR.reset, SPECTATOR.set(spectator.attach))
             outcome = run_test(
                 spec,
                 folder,
@@ -86,7 +86,7 @@ def replayed(
             raise Interrupted
         if stopped_ns is None:
             _assert_no_new_error(run, outcome.results)
-            is_same = _difference(run, again) is None
+            is_same = difference_between(run, again) is None
         else:
             is_same = _before(run, stopped_ns) == _before(again, stopped_ns)
         difference = None if is_same else compared(run, again)
@@ -113,13 +113,13 @@ class _Spectator:
         self._env = simulated(stage.env)
         world = stage.world
         if self._span is not None:
-            self.tracer = world._tracer = Tracer(stage.clock_ns, *self._span)
+            self.tracer = world.tracer = Tracer(stage.clock_ns, *self._span)
         if self._stop is not None:
             world.call_at(self._stop.at_ns, self._arrive)
             if self._stop.is_at_invariant:
-                world._on_violation = self._arrive
+                world.on_violation = self._arrive
             if self._stop.at_first_line is not None:
-                world._on_first_line = partial(self._begin, self._stop.at_first_line)
+                world.on_first_line = partial(self._begin, self._stop.at_first_line)
 
     def _arrive(self) -> None:
         stop, self._stop = self._stop, None
@@ -167,7 +167,7 @@ def _before(run: RunDirectory, at_ns: int) -> object:
         return hashed.digest()
 
     return (
-        run._from_events(digest),
+        run.from_events(digest),
         [event for event in read_ledger(run.ledger) if event.time < at_ns],
         [(each.node, mark) for each in lives for mark in each.marks if mark.at_ns < at_ns],
     )

@@ -31,16 +31,16 @@ from labrys.control.experiments.replay.real_moves import RealMoves
 from labrys.control.experiments.replay.real_steps import RealSteps, control_of
 from labrys.control.experiments.replay.replay import ended_early
 from labrys.control.experiments.reported_failure import reported_failure
-from labrys.control.experiments.single import _facts, without_impossible
+from labrys.control.experiments.single import json_facts, without_impossible
 from labrys.control.judging.failures.conclusion import from_current_folder
 from labrys.control.judging.failures.names import failures_of
 from labrys.control.report.bug_report import BUG_REPORT, write_bug_report
 from labrys.control.run.diagnostics.supplies import assert_can_repeat
 from labrys.control.run.known_faults import obstacle_of_gates
-from labrys.control.run.versions import _changed, _listed
+from labrys.control.run.versions import changed_between, listed
 from labrys.control.spec.spec import Spec, read_spec, resolve
 from labrys.control.store.files.real_tries import REAL_TRIES, RealTries, RealTry, read_real_tries
-from labrys.control.store.run_directory import _REGRESSION, RunDirectory, write_atomically
+from labrys.control.store.run_directory import REGRESSION, RunDirectory, write_atomically
 
 _Steps = RealMoves | RealSteps
 
@@ -84,14 +84,14 @@ def confirm_and_print(
     again.call_latest()
     if sentence := confirmation.record.sentence():
         say(sentence)
-    if changed := _changed(run, again):
-        say(f"changed since then: {_listed(changed)}")
+    if changed := changed_between(run, again):
+        say(f"changed since then: {listed(changed)}")
     tell = partial(click.echo, err=as_json)
     tell(f"details    {shlex.join(['labrys', 'show', from_current_folder(again.path)])}")
     invalid = sum(ended.verdict is Verdict.INVALID for ended in endings)
     tell(f"labrys: invalid in {invalid} of {len(endings)} replays  exit {code}")
     if as_json and not has_lines:
-        facts = _facts(again, again.read_results() or {}, code)
+        facts = json_facts(again, again.read_results() or {}, code)
         click.echo(msgspec.json.encode(facts | {"real_tries": confirmation.record}))
     return code
 
@@ -175,7 +175,7 @@ class _Confirmation:
 
     def _small_run(self, folder: Path, interruption: Interruption) -> RunDirectory:
         """Return a run of the test that a hunt has written, or else the run itself."""
-        if (file := self._run.path / _REGRESSION).exists():
+        if (file := self._run.path / REGRESSION).exists():
             ended = run_forked(resolve(read_spec(file)), folder, interruption)
             if ended.path is not None and ended.verdict is not Verdict.ERROR:
                 self._say(f"trying {from_current_folder(file)} in {self._env} until it fails")

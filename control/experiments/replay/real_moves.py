@@ -11,7 +11,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from labrys.control.experiments.causes.cause import _with_only
+from labrys.control.experiments.causes.cause import with_only
 from labrys.control.experiments.listed import in_environment, with_clients
 from labrys.control.nemesis.timing.moves.conditions import LEADER
 from labrys.control.nemesis.timing.moves.moves import ANY_PLACE, UNFLUSHED, Move
@@ -62,7 +62,7 @@ class RealMoves:
 
 def without_faults(test: Spec) -> Spec:
     """Return a test with the operations of these moves, but none of their faults."""
-    moves = [replace(_with_only((), move), settle=False) for move in _moves_of(test)]
+    moves = [replace(with_only((), move), settle=False) for move in _moves_of(test)]
     return replace(test, faults=[], moves=moves)
 
 

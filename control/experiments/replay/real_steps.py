@@ -17,7 +17,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from labrys.checkers.fault import FaultStage, _event_text
+from labrys.checkers.fault import FaultStage, event_text
 from labrys.checkers.history import HEAL, MAIN, PHASE
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.support.fault_effects import effects_of_kind
@@ -116,7 +116,7 @@ class RealSteps:
                 found.append("stall a single thread")
             elif fault.at and self._event(fault, 0).get("at") != events.FILE:
                 noun = effects_of_kind(fault.planned.kind).noun
-                found.append(f"place {noun} exactly {_event_text(fault.at, is_brief=True)}")
+                found.append(f"place {noun} exactly {event_text(fault.at, is_brief=True)}")
         return [*dict.fromkeys(found)]
 
     def _read_faults(self, run: RunDirectory) -> list[_Fault]:

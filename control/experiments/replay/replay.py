@@ -30,7 +30,7 @@ from labrys.control.experiments.listed import (
 from labrys.control.experiments.single import run_and_print
 from labrys.control.report.terminal.text import reason
 from labrys.control.run.diagnostics.supplies import assert_can_repeat
-from labrys.control.run.versions import _changed, _installs_differ, _listed, _why
+from labrys.control.run.versions import changed_between, installs_differ, listed, why
 from labrys.control.spec.spec import Spec
 from labrys.control.store.files.digests import first_difference, read_digests
 from labrys.control.store.plans import faults_in, operations_in, time_limit_of
@@ -65,9 +65,9 @@ def replay_and_print(reference: str, runs_dir: Path, env: str | None, *, as_json
         if is_exact:
             remarks.append(compared(run, again))
         elif before.get("verdict") == Verdict.INVALID.value:
-            remarks.append(after_invalid(run, before, code, _changed(run, again)))
-        elif changed := _changed(run, again):
-            remarks.append(f"changed since {run.path}: {_listed(changed)}")
+            remarks.append(after_invalid(run, before, code, changed_between(run, again)))
+        elif changed := changed_between(run, again):
+            remarks.append(f"changed since {run.path}: {listed(changed)}")
 
     code = run_and_print(
         spec,
@@ -92,7 +92,7 @@ def recorded_for(
     if run.is_of_cluster and (command := run.stored_results().rerun):
         raise UsageError(
             f"{run.path}: cannot be replayed: this test was written in Python and has no spec; "
-            f"in {run._its_project()} run: {command}"
+            f"in {run.its_project()} run: {command}"
         )
     if not run.has_spec:
         raise UsageError(f"{run.path}: cannot be replayed: it has no test.yaml, only a history")
@@ -104,7 +104,7 @@ def recorded_for(
         spec = with_played_moves(run, env or spec.env) or as_recorded(run, env or spec.env)
     # Earlier releases did not store a shrunk run as a regression test. After a fix, its few
     # operations would be too few for a verdict.
-    is_shrunk = spec._is_listed and (run.path / SHRUNK).exists()
+    is_shrunk = spec.is_listed and (run.path / SHRUNK).exists()
     return msgspec.structs.replace(spec, regression=True) if is_shrunk else spec
 
 
@@ -126,7 +126,7 @@ def after_invalid(
 
     `changed` is what differs between the two.
     """
-    since = f"Changed since then: {_listed(changed)}" if changed else ""
+    since = f"Changed since then: {listed(changed)}" if changed else ""
     if code == EXIT_CODES[Verdict.INVALID]:
         return ". ".join(filter(None, [f"invalid again, like {run.path}", since]))
     if code == EXIT_CODES[Verdict.ERROR]:
@@ -150,7 +150,7 @@ def as_recorded(run: RunDirectory, env: str) -> Spec:
     A long run has too many operations for a list, so its workload draws them again.
     """
     spec = run.spec()
-    if run._is_long():
+    if run.is_long():
         drawn = {"operations": spec.operations, "rate": spec.rate}
         return in_environment(msgspec.structs.replace(with_listed_steps(run, []), **drawn), env)
     recorded = msgspec.structs.replace(
@@ -166,20 +166,20 @@ def as_recorded(run: RunDirectory, env: str) -> Spec:
 
 def compared(before: RunDirectory, after: RunDirectory) -> str:
     """Describe whether two runs are identical, and if not, the first line that differs and why."""
-    difference = _difference(before, after)
+    difference = difference_between(before, after)
     if difference is not None:
-        return f"differs from {before.path}: {difference}. {_why(before, after)}"
-    changed = _changed(before, after)
-    return f"identical to {before.path}" + (f", despite: {_listed(changed)}" if changed else "")
+        return f"differs from {before.path}: {difference}. {why(before, after)}"
+    changed = changed_between(before, after)
+    return f"identical to {before.path}" + (f", despite: {listed(changed)}" if changed else "")
 
 
-def _difference(before: RunDirectory, after: RunDirectory) -> str | None:
+def difference_between(before: RunDirectory, after: RunDirectory) -> str | None:
     lines = _different_line(before, after)
     old = read_digests(before.path)
     calls = first_difference(old, read_digests(after.path)) if old else None
     if calls is not None:
         lines = f"first the system calls of {calls}; {lines or 'history and faults are the same'}"
-    if lines and _installs_differ(before, after):
+    if lines and installs_differ(before, after):
         return (
             f"{lines}. The system's install() produced different files in the two runs; it is not "
             "simulated, so move steps that use the time or random numbers into the start command"

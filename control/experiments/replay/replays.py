@@ -13,7 +13,7 @@ from labrys.control.environments.backends import backend_of
 from labrys.control.errors import EXIT_INTERRUPTED, UsageError
 from labrys.control.experiments.attempt import run_forked
 from labrys.control.experiments.replay.replay import ended_early, recorded_for
-from labrys.control.run.versions import _changed, _listed
+from labrys.control.run.versions import changed_between, listed
 from labrys.control.store.run_directory import RunDirectory, find_run
 
 
@@ -40,7 +40,7 @@ def replay_until_invalid(
             if ended.path is not None:
                 again = RunDirectory(Path(ended.path))
                 again.call_latest()
-                changed = _changed(run, again)
+                changed = changed_between(run, again)
             if interruption.count:
                 return EXIT_INTERRUPTED
             verdicts.append(ended.verdict)
@@ -49,7 +49,7 @@ def replay_until_invalid(
             else:
                 click.echo(f"{len(verdicts):>4}  {ended.verdict.shown:<9}{ended.why}".rstrip())
     if changed:
-        say(f"replay     changed since then: {_listed(changed)}")
+        say(f"replay     changed since then: {listed(changed)}")
     code = EXIT_CODES[combine(verdicts)]
     invalid = verdicts.count(Verdict.INVALID)
     say(f"labrys: invalid in {invalid} of {len(verdicts)} replays  exit {code}")

@@ -44,7 +44,7 @@ from labrys.control.judging.failures.conclusion import from_current_folder
 from labrys.control.judging.failures.names import Failure, failures_of, named_failures
 from labrys.control.report.page import write_report
 from labrys.control.run.diagnostics.supplies import assert_can_repeat
-from labrys.control.run.versions import _changed_here, _listed
+from labrys.control.run.versions import changed_here, listed
 from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, fetch_for
 from labrys.control.store.run_directory import SHRUNK, RunDirectory, find_run, write_atomically
@@ -106,7 +106,7 @@ def shrink_and_print(
             run, results, began_s = twin, _results_of(twin), time.monotonic()
         elif not can_be_loaded(run):
             return EXIT_INTERRUPTED if interruption.count else _give_up_on_long_run(run)
-        elif run._is_long():
+        elif run.is_long():
             say_line("long run   those do not show the failure, so all of the run is shrunk")
             began_s = time.monotonic()
         sighting = sighting_of(failure, run, results) or found[1]
@@ -184,8 +184,8 @@ def shrink_and_print(
                 if is_simulated
                 else RARE
             )
-            if changed := _changed_here(run):
-                why = f"Changed since then: {_listed(changed)}."
+            if changed := changed_here(run):
+                why = f"Changed since then: {listed(changed)}."
             if taken_s > seconds:
                 why += f" The time limit was reached; use --time {2 * seconds:g} to search longer."
             click.echo(

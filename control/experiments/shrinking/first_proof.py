@@ -24,7 +24,7 @@ def at_first_proof(run: RunDirectory, sighting: Sighting) -> Sighting:
     for op in history.ops:
         onlooker.see(op)
         if op.is_client and op.type is not OpType.INVOKE:
-            onlooker._look_now()
+            onlooker.look_now()
         if onlooker.violation is not None:
             break
     else:

@@ -17,13 +17,13 @@ from labrys.control.experiments.player import with_set_up_of
 from labrys.control.experiments.runner import Runner
 from labrys.control.experiments.shrinking import smaller
 from labrys.control.experiments.shrinking.moves import MoveSearch
-from labrys.control.experiments.shrinking.search import Search, _cut_at_failure
+from labrys.control.experiments.shrinking.search import Search, cut_at_failure
 from labrys.control.experiments.sightings import Sighting
 from labrys.control.experiments.trials import Found, Trials
 from labrys.control.judging.failures.names import failures_of
 from labrys.control.spec.spec import Spec, read_spec, resolve
 from labrys.control.store.run_directory import (
-    _REGRESSION,
+    REGRESSION,
     RunDirectory,
 )
 
@@ -52,7 +52,7 @@ def search_from(
 def _of_hunt(run: RunDirectory, trials: Trials) -> Found | None:
     """Return the regression test that a hunt has written, if it shows this failure."""
     with suppress(UsageError):  # The run itself is still there to begin with.
-        if (file := run.path / _REGRESSION).exists():
+        if (file := run.path / REGRESSION).exists():
             return trials.search(resolve(read_spec(file)), 1)
     return None
 
@@ -60,7 +60,7 @@ def _of_hunt(run: RunDirectory, trials: Trials) -> Found | None:
 def _as_lists(run: RunDirectory, sighting: Sighting, trials: Trials, tries: int) -> Found | None:
     """Return a test with lists that fails like the run."""
     spec = with_set_up_of(run, exact := smaller.explicit(run))
-    found = trials.search(_cut_at_failure(spec, sighting.ended_s), 1) or trials.search(spec, tries)
+    found = trials.search(cut_at_failure(spec, sighting.ended_s), 1) or trials.search(spec, tries)
     # A shared set-up is not yet prepared for power failures, which a program can notice.
     return found or trials.search(exact, 1)
 

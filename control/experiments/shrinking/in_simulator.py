@@ -13,7 +13,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from labrys.checkers.text import counted
-from labrys.control.base.interruption import Interruption, _Deadline
+from labrys.control.base.interruption import Deadline, Interruption
 from labrys.control.base.secrets.masking import masked
 from labrys.control.base.temporary import temporary_folder
 from labrys.control.base.terminal import status
@@ -39,7 +39,7 @@ from labrys.control.judging.failures.names import Failure, failures_of
 from labrys.control.sim.programs import scripts
 from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, fetch_for, read_spec, resolve
-from labrys.control.store.run_directory import _REGRESSION, RunDirectory
+from labrys.control.store.run_directory import REGRESSION, RunDirectory
 from labrys.control.systems.user_code.file_names import is_file
 
 _ROUNDS: Final = 2
@@ -67,7 +67,7 @@ def examine_in_simulator(
     No search goes on after `until_s`, monotonic.
     """
     failure = _to_simulate(run, name)
-    stop = _Deadline(interruption.asked, min(until_s, time.monotonic() + _SEARCH_MAX_S))
+    stop = Deadline(interruption.asked, min(until_s, time.monotonic() + _SEARCH_MAX_S))
     spec = run.spec()
     # A script that was written for other machines would mistake this one's ports for its node's.
     is_foreign = is_file(spec.system) and not Scenario.of(spec).backend.shares_files
@@ -167,10 +167,10 @@ def _simulated_tests(run: RunDirectory, failure: Failure) -> Iterator[Spec]:
     """
     spec = run.spec()
     with suppress(LabrysError):  # The run itself is still there to begin with.
-        if (file := run.path / _REGRESSION).exists():
+        if (file := run.path / REGRESSION).exists():
             yield resolve(read_spec(file))
     listed, rounds = None, _ROUNDS
-    if run._is_long():
+    if run.is_long():
         rounds = _ROUNDS_OF_PARTS
         tests = [in_environment(each, SIM.env) for each in short_tests(run, failure)]
     else:
@@ -185,5 +185,5 @@ def _simulated_tests(run: RunDirectory, failure: Failure) -> Iterator[Spec]:
         for place, each in enumerate(tests):
             number = turn * len(tests) + place if listed else turn
             yield replace(each, seed=(spec.seed or 0) + number, no_invariants=is_unwatched)
-    if is_real and run._is_long() and can_be_loaded(run):
+    if is_real and run.is_long() and can_be_loaded(run):
         yield replace(as_recorded(run, SIM.env), no_invariants=is_unwatched)

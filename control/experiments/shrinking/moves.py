@@ -87,7 +87,7 @@ class MoveSearch:
         self._end_at_failure()
         if len(self._moves) > _FEW_MOVES:
             self._shorten()
-        any(self._attempt(each, 1) for each in smaller._with_equal_clients(self.best.spec))
+        any(self._attempt(each, 1) for each in smaller.with_equal_clients(self.best.spec))
         while True:
             before = self.best
             self._guess()

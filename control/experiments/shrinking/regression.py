@@ -40,7 +40,7 @@ from labrys.control.judging.failures.conclusion import from_current_folder
 from labrys.control.judging.failures.names import failures_of
 from labrys.control.report.bug_report.case import keep_small_case
 from labrys.control.store.plans import operations_in
-from labrys.control.store.run_directory import _REGRESSION, RunDirectory, write_atomically
+from labrys.control.store.run_directory import REGRESSION, RunDirectory, write_atomically
 
 _WORK: Final = 6_000
 """The budget for making the first failing test smaller."""
@@ -98,7 +98,7 @@ def regression_test(
                 lines += ["", cause]
             if real is not None:
                 lines += ["", f"The failure was found in {real.spec().env}, and then simulated."]
-            file, size = (real or run).path / _REGRESSION, size_of_run(small, sighting)
+            file, size = (real or run).path / REGRESSION, size_of_run(small, sighting)
             write_atomically(file, in_yaml(small.spec(), failure, size, lines).encode())
             for shown, finding in failures_of(small.read_results() or {}).items():
                 if failure.is_shown_by(shown):

@@ -23,7 +23,7 @@ from labrys.control.experiments.shrinking.ddmin import ddmin
 from labrys.control.experiments.times import steps_of
 from labrys.control.experiments.trials import Found, Trials
 from labrys.control.nemesis.events.events import FILE, MAINTENANCE
-from labrys.control.nemesis.timing.fault_plan import PlannedFault, _at_their_places
+from labrys.control.nemesis.timing.fault_plan import PlannedFault, at_their_places
 from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 from labrys.workloads.generator.operation_plan import PlannedOperation
@@ -178,7 +178,7 @@ class Search:
             else 1
         )
         tries = math.ceil(self._tries / turns)
-        return any(self._attempt(smaller._rotated(spec, by, from_s), tries) for by in range(turns))
+        return any(self._attempt(smaller.rotated(spec, by, from_s), tries) for by in range(turns))
 
     def _polish(self, spec: Spec) -> bool:
         """Attempt a test that is only easier to read. In the simulation that gets one seed."""
@@ -191,7 +191,7 @@ class Search:
         return not (is_brief and steps_of(spec) == steps_of(best)) and self._polish(spec)
 
     def _end_at_failure(self) -> None:
-        while self._shorten(_cut_at_failure(self.best.spec, self.best.sighting.ended_s)):
+        while self._shorten(cut_at_failure(self.best.spec, self.best.sighting.ended_s)):
             pass
 
     def _end_early(self) -> None:
@@ -248,7 +248,7 @@ class Search:
         if len(spec.fault_plan) > 1 and len(smaller.operations_of(spec)) > MANY_OPERATIONS:
             last = _by_suspicion(spec)[-1]
             if last.plan is not None and last.plan.get("at") in (FILE, MAINTENANCE):
-                self._attempt(smaller._lying_in_wait(spec, last))
+                self._attempt(smaller.lying_in_wait(spec, last))
 
     def _keep_places(self) -> None:
         """Pin the faults down if more may be removed, or if one waits for its event in vain."""
@@ -280,7 +280,7 @@ class Search:
             some = sorted([*sighting.evidence, *writes], key=lambda each: each.at_s)
             tests = [smaller.with_operations(spec, some)]
             if writes is on_key and self._is_simulated:
-                tests += smaller._shifted_in_requests(tests[0])
+                tests += smaller.shifted_in_requests(tests[0])
             if len(some) < len(smaller.operations_of(spec)) and any(map(self._attempt, tests)):
                 return
         self._keep_some_operations()
@@ -335,7 +335,7 @@ class Search:
         ddmin([op for op in operations if op not in kept], fails, parts_max=self._parts_max)
 
     def _equalize_clients(self) -> None:
-        any(map(self._polish, smaller._with_equal_clients(self.best.spec)))
+        any(map(self._polish, smaller.with_equal_clients(self.best.spec)))
 
     def _drop_workers(self) -> None:
         self._equalize_clients()
@@ -399,7 +399,7 @@ def _placed(found: Found) -> Spec:
     takes the first such event.
     """
     spec, waits = found.spec, found.sighting.waits
-    faults = _at_their_places(spec.fault_plan, waits) if waits else spec.fault_plan
+    faults = at_their_places(spec.fault_plan, waits) if waits else spec.fault_plan
     if faults == spec.fault_plan:
         return spec
     return smaller.until(smaller.with_faults(spec, faults), spec.time_limit)
@@ -418,7 +418,7 @@ def _by_suspicion(spec: Spec) -> list[PlannedFault]:
     return sorted(spec.fault_plan, key=lambda fault: (had_time(fault), fault.at_s))
 
 
-def _cut_at_failure(spec: Spec, failed_s: float) -> Spec:
+def cut_at_failure(spec: Spec, failed_s: float) -> Spec:
     """Return the test without what comes after its failure."""
     end_s = round(failed_s + AFTER_S, 3)
     return smaller.until(spec, end_s) if 0 < end_s < spec.time_limit - SPAN_MIN_S else spec

@@ -49,9 +49,9 @@ def size_of_run(run: RunDirectory, sighting: Sighting) -> Size:
     if spec.fault_rounds is not None or spec.moves is not None:  # its time limit is far away
         spec = msgspec.structs.replace(spec, time_limit=time_limit_of(run))
     faults = faults_in(run)
-    return run._from_events(
+    return run.from_events(
         lambda events: _size(
-            spec, faults, _counted_operations(events, sighting, promise), sighting.key
+            spec, faults, counted_operations(events, sighting, promise), sighting.key
         )
     )
 
@@ -66,7 +66,7 @@ def tries_text(count: int) -> str:
     return "1 try" if count == 1 else f"{count} tries"
 
 
-def _size_of_failed(run: RunDirectory, results: Mapping[str, Any]) -> tuple[int, int]:
+def size_of_failed(run: RunDirectory, results: Mapping[str, Any]) -> tuple[int, int]:
     """Return the faults and operations of a failed run, as `labrys shrink` would count them."""
     with suppress(LabrysError):  # A run whose steps cannot be listed is still a finding.
         if (failure := failure_of(results)) and (found := first_finding(failure, run, results)):
@@ -76,7 +76,7 @@ def _size_of_failed(run: RunDirectory, results: Mapping[str, Any]) -> tuple[int,
     return sum(counts.faults.values()), counts.operations
 
 
-def _counted_operations(
+def counted_operations(
     history: History | Events, sighting: Sighting, promise: Promise | None
 ) -> Iterator[Operation]:
     """Return the operations of a run, without the final checks that play no part in its failure.

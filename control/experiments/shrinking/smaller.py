@@ -19,7 +19,7 @@ from labrys.control.experiments.times import operations_of as operations_of
 from labrys.control.experiments.times import since as since
 from labrys.control.experiments.times import until as until
 from labrys.control.experiments.times import without_span as without_span
-from labrys.control.nemesis.disks.places import _matches
+from labrys.control.nemesis.disks.places import matches
 from labrys.control.nemesis.events.events import WITHIN_MAX_S
 from labrys.control.nemesis.events.watches import place_of_request
 from labrys.control.nemesis.timing.fault_plan import PlannedFault
@@ -61,7 +61,7 @@ def of_key(spec: Spec, key: str) -> Spec:
 # ---- Time ----------------------------------------------------------------------------------------
 
 
-def _shifted_in_requests(spec: Spec) -> Iterator[Spec]:
+def shifted_in_requests(spec: Spec) -> Iterator[Spec]:
     """Yield tests whose faults fall at other moments of the requests that they interrupt, if any.
 
     A request that no longer queues behind others reaches each of its steps sooner, and one that
@@ -71,7 +71,7 @@ def _shifted_in_requests(spec: Spec) -> Iterator[Spec]:
 
     def shifted(fault: PlannedFault, factor: float) -> PlannedFault:
         plan = fault.plan or {}
-        meets_one = any(_matches(plan.get("matching") or "", place) for place in places)
+        meets_one = any(matches(plan.get("matching") or "", place) for place in places)
         if not (plan.get("after_s") and meets_one):
             return fault
         after_s = round(plan["after_s"] * factor, 6)
@@ -82,7 +82,7 @@ def _shifted_in_requests(spec: Spec) -> Iterator[Spec]:
             yield with_faults(spec, faults)
 
 
-def _lying_in_wait(spec: Spec, fault: PlannedFault) -> Spec:
+def lying_in_wait(spec: Spec, fault: PlannedFault) -> Spec:
     """Return the test in which only this fault waits for its event, from the beginning, and the
     operations follow each other closely: no outage holds them up any more."""
     operations = operations_of(spec)
@@ -149,7 +149,7 @@ def on_nodes(spec: Spec, kept: Sequence[str], *, is_one_worker_each: bool = Fals
     )
 
 
-def _rotated(spec: Spec, by: int, from_s: float) -> Spec:
+def rotated(spec: Spec, by: int, from_s: float) -> Spec:
     """Return the test in which faults and operations from this time on go `by` nodes further."""
     nodes = spec.node_names
     names = {node: nodes[(place + by) % len(nodes)] for place, node in enumerate(nodes)}
@@ -239,7 +239,7 @@ def _named(value: Any, nodes: Sequence[str]) -> Iterator[str]:
 # ---- What else there is --------------------------------------------------------------------------
 
 
-def _with_equal_clients(spec: Spec) -> Iterator[Spec]:
+def with_equal_clients(spec: Spec) -> Iterator[Spec]:
     """Yield the tests in which no client is patient, or all are, so that workers can be merged."""
     if spec.patient_timeout is not None:
         for timeout_s in (spec.op_timeout, spec.patient_timeout):
@@ -248,7 +248,7 @@ def _with_equal_clients(spec: Spec) -> Iterator[Spec]:
 
 def plainer(spec: Spec) -> Iterator[Spec]:
     """Yield the tests with one option less, with a smaller preload, or without thread delays."""
-    yield from _with_equal_clients(spec)
+    yield from with_equal_clients(spec)
     if spec.preload:
         yield from (msgspec.structs.replace(spec, preload=n) for n in (0, spec.preload // 2))
     # The variations of a race need the delays, and several roles would have to be set up again.

@@ -27,7 +27,7 @@ def stand_in_for(
     real_s: float,
 ) -> RunDirectory | None:
     """Return such a run, if one begins within these times, and say what has been tried."""
-    spec, is_long = run.spec(), run._is_long()
+    spec, is_long = run.spec(), run.is_long()
     is_real, found = not Scenario.of(spec).backend.is_simulated, None
     if is_long:
         say("long run   trying the operations and faults around the failure")

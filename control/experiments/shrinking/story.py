@@ -22,10 +22,10 @@ from labrys.checkers.text import counted
 from labrys.control.experiments.moments import main_began_s
 from labrys.control.experiments.promises import phases_of, promise_of
 from labrys.control.experiments.shrinking.leaders import Leaders, raftkv_roles
-from labrys.control.experiments.shrinking.size import _counted_operations
+from labrys.control.experiments.shrinking.size import counted_operations
 from labrys.control.experiments.sightings import Sighting
-from labrys.control.nemesis.ledger import _read_losses, read_ledger
-from labrys.control.nemesis.nemesis import _KINDS
+from labrys.control.nemesis.ledger import read_ledger, read_losses
+from labrys.control.nemesis.nemesis import KINDS
 from labrys.control.nemesis.timing.moves import moves
 from labrys.control.report.labels import error_text, one_line, value_text
 from labrys.control.store.files.roles import read_roles
@@ -73,7 +73,7 @@ def story(run: RunDirectory, results: Mapping[str, Any], sighting: Sighting) -> 
     lines = [Line(main_s, f"before: {before[-1].text}")] if before else []
     promise = promise_of(run)
     operations, untold = _of_interest(history, sighting, promise)
-    lines += _faults(history, _read_losses(run.ledger), leaders)
+    lines += _faults(history, read_losses(run.ledger), leaders)
     lines += [*after, *_operations(operations, sighting.ops, promise)]
     # Its times are counted from the start of the run.
     message = _AT.sub("", sighting.message)
@@ -119,8 +119,8 @@ def _faults(history: History, losses: Sequence[PowerLoss], leaders: Leaders) -> 
     def with_leaders(text: str, time_ns: int, fault: int | None = None) -> str:
         return f"{text}, while {leading}" if (leading := leaders.before(time_ns, fault)) else text
 
-    kinds = {package.start_f: kind for kind, package in _KINDS.items()}
-    ends = {package.stop_f: kind for kind, package in _KINDS.items()}
+    kinds = {package.start_f: kind for kind, package in KINDS.items()}
+    ends = {package.stop_f: kind for kind, package in KINDS.items()}
     is_completion, began_ns = False, 0
     for op in history.ops:
         if op.process != NEMESIS:
@@ -192,7 +192,7 @@ def _of_interest(
     history: History, sighting: Sighting, promise: Promise | None
 ) -> tuple[list[Operation], Counter[tuple[str, str]]]:
     """Return the operations to tell, and count the others by a noun and the words after it."""
-    operations = [*_counted_operations(history, sighting, promise)]
+    operations = [*counted_operations(history, sighting, promise)]
     has_other_keys = len(operations) > OPERATIONS_MAX and sighting.key is not None
     told: list[Operation] = []
     untold: Counter[tuple[str, str]] = Counter()

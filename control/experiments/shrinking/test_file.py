@@ -12,7 +12,7 @@ import msgspec
 import yaml
 
 from labrys.control.base.secrets.masking import masked
-from labrys.control.base.stored_file import _release_comment
+from labrys.control.base.stored_file import release_comment
 from labrys.control.errors import UsageError
 from labrys.control.experiments.regression.survivable import promised_kinds
 from labrys.control.experiments.shrinking.size import Size
@@ -57,7 +57,7 @@ def in_yaml(spec: Spec, failure: Failure, size: Size, lines: list[str]) -> str:
     head = [f"{failure}", f"{size}", "", *lines]
     comments = "".join(f"# {one_line(line)}".rstrip() + "\n" for line in head)
     settings = yaml.safe_dump(fields, sort_keys=False) + varied
-    return masked(comments) + _release_comment() + settings + lists_in_yaml(spec)
+    return masked(comments) + release_comment() + settings + lists_in_yaml(spec)
 
 
 def _variations_line(spec: Spec) -> str:

@@ -50,7 +50,7 @@ from labrys.control.report.page import write_report
 from labrys.control.run.branches.shared_stop import SharedStop
 from labrys.control.spec.project import secret_options
 from labrys.control.spec.project.tested import Tested, read_tested
-from labrys.control.spec.spec import _as_written, rerun_command
+from labrys.control.spec.spec import as_written, rerun_command
 from labrys.control.store.files.kept_data import DATA
 from labrys.control.store.files.masked import evidence_checksum, remove_secret_files
 from labrys.control.store.files.masked_logs import store_logs
@@ -261,10 +261,10 @@ class _Workers:
         with suppress(NotAll):
             wait([*under_way], timeout=STOPPED_WITHIN_S)
         for task, seed in under_way.items():
-            if task.status == "finished" and task.result()[0]._covered is not None:
+            if task.status == "finished" and task.result()[0].covered is not None:
                 yield self._taken_in(task, seed)
             elif status := self.doing().get(seed):
-                yield Hunted._unchecked(seed, status)
+                yield Hunted.unchecked(seed, status)
 
     def _count(self, left: int) -> int:
         """Return the number of workers. Raises MachineError when there was none for too long."""
@@ -350,7 +350,7 @@ def _write_tested(run: RunDirectory, ours: Tested, theirs: Tested) -> None:
     tested = msgspec.structs.replace(
         ours, run=str(run.path.resolve()), files=theirs.files, programs=theirs.programs
     )
-    write_sealed(run.path, tested, _as_written(run.path / SPEC))
+    write_sealed(run.path, tested, as_written(run.path / SPEC))
 
 
 # ---- on a worker ---------------------------------------------------------------------------------
@@ -379,7 +379,7 @@ def _try_seed(hunt: str, trial: Trial, code: str, seed: int, visitor: Visitor | 
 
 def _run(hunt: str, trial: Trial, seed: int, folder: Path) -> Tried:
     with told_by_line():
-        hunted = trial.run(folder, seed, folder, _stop=_stops[hunt])
+        hunted = trial.run(folder, seed, folder, stop=_stops[hunt])
         return hunted, None if hunted.path is None else _packed(Path(hunted.path))
 
 

@@ -93,7 +93,7 @@ def rehearse(spec: Spec) -> Rehearsal:
 
 
 def _read_by_python() -> Iterator[str]:
-    for files in (*own_file._read.values(), *tested._read_before.values()):
+    for files in (*own_file.read.values(), *tested.read_before.values()):
         yield from files
     for name, module in [*sys.modules.items()]:
         file = getattr(module, "__dict__", {}).get("__file__")

@@ -17,7 +17,7 @@ from multiprocessing.connection import Connection, Pipe
 from pathlib import Path
 from typing import Any, TypeVar
 
-from labrys.control.base.forking import Died, _Pipe, _Raised
+from labrys.control.base.forking import Died, PipeEnd, Raised
 from labrys.control.base.secrets import masking
 from labrys.control.base.temporary import temporary_folder
 from labrys.control.errors import LabrysError, MachineError
@@ -41,7 +41,7 @@ class Visitor:
         self._own = own
         self._stop = stop
         self._spec = spec
-        self._started: tuple[subprocess.Popen[bytes], _Pipe] | None = None
+        self._started: tuple[subprocess.Popen[bytes], PipeEnd] | None = None
 
     def __reduce__(self) -> tuple[Any, ...]:
         return Visitor, (self._own, self._spec, self._stop)
@@ -103,7 +103,7 @@ class Visitor:
         except (EOFError, OSError):
             self._started = None
             return Died(None, process.wait())
-        return answer.again() if isinstance(answer, _Raised) else answer
+        return answer.again() if isinstance(answer, Raised) else answer
 
 
 def _no_mounts(why: str) -> MachineError:
@@ -116,14 +116,14 @@ def _no_mounts(why: str) -> MachineError:
 # ---- in the process ------------------------------------------------------------------------------
 
 
-def _serve(pipe: _Pipe) -> None:
+def _serve(pipe: PipeEnd) -> None:
     with suppress(EOFError, ConnectionError, KeyboardInterrupt):  # the hunt or the worker has ended
         while True:
             work = pipe.recv()
             try:
                 answer = work()
             except Exception as error:
-                answer = _Raised(error)
+                answer = Raised(error)
             pipe.send(answer)
 
 

@@ -32,7 +32,7 @@ def first_spec(spec: Spec, nodes: int) -> Spec:
     fields = {name: value for name, value in fields.items() if not name.startswith(_OF_FAULTS)}
     for name in ("system_options", "workload_options"):
         fields[name] = _without_limits(fields[name])
-    sizes = {"nodes": min(spec.nodes, nodes), "rate": min(spec._ops_per_s, _RATE), "preload": 0}
+    sizes = {"nodes": min(spec.nodes, nodes), "rate": min(spec.ops_per_s, _RATE), "preload": 0}
     fields["regression"] &= spec.moves is None
     return resolve(fields | sizes | {"faults": [], "fault_rounds": 1, "time_limit": _TIME_LIMIT_S})
 

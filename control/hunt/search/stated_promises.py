@@ -66,7 +66,7 @@ def lines(spec: Spec, *, chooses_faults: bool) -> list[str]:
             f"{name}: survives_faults has no fault that a hunt can inject here; add one, such as "
             "kill, or give --faults"
         )
-    if others := ", ".join(kind for kind in kinds if not packages[kind]._is_survived_by(system)):
+    if others := ", ".join(kind for kind in kinds if not packages[kind].is_survived_by(system)):
         found.append(
             f"left out the faults {others}, because {name}.survives_faults does not list them"
         )

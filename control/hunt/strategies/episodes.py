@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from labrys.control.hunt.strategies.draw import NOT_TO_CLIENTS, WORKLOAD_OPTIONS, Draw, Fields
 from labrys.control.hunt.strategies.subject import AGE, Has, Subject
 from labrys.control.nemesis.disks import fuse
-from labrys.control.nemesis.nemesis import _KINDS
+from labrys.control.nemesis.nemesis import KINDS
 from labrys.control.nemesis.timing.episodes.episode_load import OVERLOAD_CLIENTS, USUAL_CLIENTS
 from labrys.control.spec.scenario.timing import APPLICATION
 from labrys.control.systems.registry import workloads_for
@@ -161,8 +161,8 @@ class Purpose(NamedTuple):
 def _kinds(subject: Subject, word: str) -> list[str]:
     """Return the allowed kinds of faults that a word stands for."""
     if word == _RARE:
-        return [kind for kind in subject.kinds() if kind in _KINDS and kind not in _USUAL]
-    return [kind for kind in subject.kinds() if word == (kind if kind in _KINDS else _OWN)]
+        return [kind for kind in subject.kinds() if kind in KINDS and kind not in _USUAL]
+    return [kind for kind in subject.kinds() if word == (kind if kind in KINDS else _OWN)]
 
 
 RESETS: Final = Purpose({"reset": 3, "answers": 3, "pause": 1, "partition": 0.3}, cuts=True)

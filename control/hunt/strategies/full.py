@@ -8,7 +8,7 @@ from typing import Final
 
 from labrys.control.hunt.strategies.draw import Draw, Fields
 from labrys.control.hunt.strategies.subject import Subject, is_simulated
-from labrys.control.judging.rules.lifetimes import _stated_s
+from labrys.control.judging.rules.lifetimes import stated_lifetime_s
 from labrys.workloads.registry import WORKLOADS
 
 WRITES: Final = 110_000
@@ -26,12 +26,12 @@ def can_be_filled(subject: Subject) -> bool:
     scenario = subject.scenario
     is_built_in = WORKLOADS.get(scenario.workload.name) is scenario.workload
     is_real = not is_simulated(subject.spec)
-    return is_real and is_built_in and scenario.can_preload and not scenario._finds_old_data
+    return is_real and is_built_in and scenario.can_preload and not scenario.finds_old_data
 
 
 def fits(subject: Subject) -> bool:
     """Whether such a system has promised to keep all its data, which a cache does not."""
-    return can_be_filled(subject) and _stated_s(subject.scenario) == math.inf
+    return can_be_filled(subject) and stated_lifetime_s(subject.scenario) == math.inf
 
 
 def draw(seed: Draw) -> Fields:

@@ -10,10 +10,10 @@ from typing import Final, NamedTuple
 
 from labrys.control.hunt.strategies.draw import WORKLOAD_OPTIONS, Choices, Draw, Fields
 from labrys.control.hunt.strategies.subject import ROUTINE, Has, Subject
-from labrys.control.nemesis.nemesis import _KINDS
+from labrys.control.nemesis.nemesis import KINDS
 from labrys.control.nemesis.package import deal
 from labrys.control.nemesis.timing.moves import moves
-from labrys.control.systems.registry import _operation_of
+from labrys.control.systems.registry import operation_of
 
 _APPEND: Final = {"append": 300}
 """How much more often than others. A lost write shows only if no other overwrites it."""
@@ -64,7 +64,7 @@ def can_crash(subject: Subject) -> bool:
 
 def can_be_alone(subject: Subject) -> bool:
     """Whether they can do so in a cluster that is also operated with a single member."""
-    runs_alone = _operation_of(subject.spec.system).runs_alone
+    runs_alone = operation_of(subject.spec.system).runs_alone
     return runs_alone and not subject.fixed_nodes and can_crash(subject)
 
 
@@ -83,7 +83,7 @@ def draw(seed: Draw) -> Fields:
         return crashes(seed)
     if (seed.turn + 1) % _ROUTINE_EVERY:
         return with_moves(seed, moves.KINDS, (), nodes, {})
-    routine = [kind for kind in subject.kinds() if kind in ROUTINE or kind not in _KINDS]
+    routine = [kind for kind in subject.kinds() if kind in ROUTINE or kind not in KINDS]
     return with_moves(seed, moves.KINDS, routine, nodes, subject.large_values)
 
 

@@ -12,17 +12,17 @@ from labrys.control.nemesis.events import events
 from labrys.control.nemesis.faults.answers import Answers
 from labrys.control.nemesis.faults.own import OwnFault
 from labrys.control.nemesis.faults.silence import Silence
-from labrys.control.nemesis.nemesis import _KINDS, ALL, packages_for, possible
+from labrys.control.nemesis.nemesis import ALL, KINDS, packages_for, possible
 from labrys.control.nemesis.timing import pivots
 from labrys.control.sim.native import requirements
 from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.scenario.timing import APPLICATION, CLUSTER, is_under_load
-from labrys.control.spec.spec import Spec, _native_fields
+from labrys.control.spec.spec import Spec, native_fields
 from labrys.control.systems.base import KeepsData
 from labrys.control.systems.hosting.system import host_of
 from labrys.control.systems.limits import HasLimits
 from labrys.control.systems.process_system import Option
-from labrys.control.systems.registry import _operation_of, faults_in_file_of
+from labrys.control.systems.registry import faults_in_file_of, operation_of
 from labrys.control.systems.roles.stack import Stack, classes_of, dependencies_of
 from labrys.control.systems.user_code.fault_limits import acts_on_machines, conflict_of, is_command
 from labrys.control.systems.user_code.file_names import is_file
@@ -143,9 +143,9 @@ class Subject:
         if not issubclass(system, HasLimits):
             return options
         if spec.services:  # The containers have their own commands.
-            options = {name: options[name] for name in options if name not in system._limits}
+            options = {name: options[name] for name in options if name not in system.limits}
         given = {**system.option_defaults, **spec.system_options}
-        return {name: options[name] for name in options if system._has_limit(name, spec.env, given)}
+        return {name: options[name] for name in options if system.has_limit(name, spec.env, given)}
 
     @cached_property
     def commands(self) -> list[str]:
@@ -160,14 +160,14 @@ class Subject:
 
     def spared(self, kind: str) -> frozenset[str]:
         """Return the roles that a kind of fault has to leave alone."""
-        return packages_for(self.spec.system)[kind]._spared(self.scenario.system)
+        return packages_for(self.spec.system)[kind].spared(self.scenario.system)
 
     def targets_among(self, kind: str, roles: Collection[str]) -> list[str]:
         """Return which of these roles a seed may name as the targets of a kind of fault."""
         package = packages_for(self.spec.system)[kind]
         if not (self.spec.roles and "targets" in package.options_type.__struct_fields__):
             return []
-        left_out = self.spared(kind).union(package._out_of_reach(self.scenario.deployed_system))
+        left_out = self.spared(kind).union(package.out_of_reach(self.scenario.deployed_system))
         return [role for role in roles if role in self.spec.roles and role not in left_out]
 
     def dependencies(self) -> list[str]:
@@ -249,7 +249,7 @@ class Subject:
             return True
         if not is_file(spec.system):
             return backend_for(SIM.env, spec.system, system).runs_programs
-        return bool(_native_fields(spec)) or not starts_python(system, spec.system_options)
+        return bool(native_fields(spec)) or not starts_python(system, spec.system_options)
 
     def kinds(self, nodes: int | None = None) -> list[str]:
         """Return the kinds of faults that a seed with this number of nodes may inject."""
@@ -260,7 +260,7 @@ class Subject:
         """Return the allowed kinds that are failures and come to an end, if there are any."""
         kinds = self.kinds(nodes)
         others = (*ROUTINE, Silence.kind)
-        return [kind for kind in kinds if kind in _KINDS and kind not in others] or kinds
+        return [kind for kind in kinds if kind in KINDS and kind not in others] or kinds
 
     @cached_property
     def _kinds(self) -> list[str]:
@@ -269,7 +269,7 @@ class Subject:
             return [*spec.fault_kinds]
         kinds = possible(wanted_kinds(spec), SIM.env, spec.system, self.scenario.deployed_system)[0]
         if not spec.services and self.nodes >= pivots.NODES_MIN:
-            kinds += _operation_of(spec.system).hunted_faults
+            kinds += operation_of(spec.system).hunted_faults
         faults, workload = faults_in_file_of(spec.system), self.scenario.workload
         kinds = [kind for kind in kinds if not conflict_of(faults.get(kind), workload.needs)]
         if RESTART in kinds and self.simulates_programs and not self.has_threads:
@@ -280,7 +280,7 @@ class Subject:
 def wanted_kinds(spec: Spec) -> list[str]:
     """Return the kinds of faults that a hunt injects by default, where they are possible."""
     packages = packages_for(spec.system)
-    own = [kind for kind in packages if kind not in _KINDS]
+    own = [kind for kind in packages if kind not in KINDS]
     answers = [Answers.kind] if Scenario.of(spec).backend.has_network else []
     # On real nodes, a correct program's own timeout can outlast the wait for its recovery.
     silence = [Silence.kind] if answers and is_simulated(spec) else []

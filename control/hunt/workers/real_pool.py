@@ -54,7 +54,7 @@ class _Pool:
         self._turns: dict[int, Turn] = {}
         self.under_way: dict[Forked, int] = {}
         stop.doing = lambda: of_first(
-            {seed: path for run, seed in self.under_way.items() if (path := run._directory())}
+            {seed: path for run, seed in self.under_way.items() if (path := run.directory())}
         )
 
     def run_all(self, seeds: Sequence[int]) -> Iterator[Hunted]:
@@ -92,7 +92,7 @@ class _Pool:
             trial.spec_of(seed),
             self._runs_dir,
             lambda _: True,
-            to_the_end=trial._goes_on,
+            to_the_end=trial.goes_on,
             draw=False,
             preload_s=math.inf if trial.spec.preload else WRITING_MAX_S,
             turn=self._turns.get(seed),
@@ -107,7 +107,7 @@ def _hunted(trial: Trial, seed: int, ended: Ended) -> Hunted:
     results = None if run is None else run.read_results()
     if run is None or results is None:  # what a dead process left is for `labrys heal`
         return msgspec.structs.replace(trial.failed(seed, ended.why), path=ended.path)
-    hunted = trial._hunted(seed, run, results)
+    hunted = trial.hunted(seed, run, results)
     if hunted.path is None:
         run.remove()
     return hunted
@@ -117,7 +117,7 @@ def _ended(runs: dict[Forked, int], interruption: Interruption) -> Iterator[tupl
     """Interrupt the runs, again at each further signal; yield each with its seed as it ends."""
     while runs:
         for run in runs:
-            run._interrupt_up_to(max(1, interruption.count))
+            run.interrupt_up_to(max(1, interruption.count))
         for run in wait_forked([*runs], _POLL_S):
             yield runs.pop(run), run.ended()
 

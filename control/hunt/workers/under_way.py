@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from labrys.control.hunt.search.first_run import FIRST_RUN
-from labrys.control.nemesis.ledger import _GATES
+from labrys.control.nemesis.ledger import GATES
 from labrys.control.store.run_directory import RunDirectory
 
 _PHASES: Final = {
@@ -36,7 +36,7 @@ def in_words(seed: int, path: Path) -> str:
     with suppress(OSError):  # It has just begun, or just ended.
         steps = _STEP.findall(run.log.read_text(errors="replace"))
         kinds.update(_APPLIED.findall(run.ledger.read_text(errors="replace")))
-    del kinds[_GATES]
+    del kinds[GATES]
     phase = _PHASES[steps[-1]] if steps else "set-up"
     if seed == FIRST_RUN:
         return f"first run: {'operations' if phase == 'faults' else phase}"

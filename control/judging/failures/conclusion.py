@@ -47,7 +47,7 @@ def conclusion(
     """
     ended = msgspec.convert(dict(results), Results)
     verdict = Verdict.ERROR if ended.verdict is None else ended.verdict
-    word = text._styled(verdict, color)
+    word = text.styled(verdict, color)
     body = answer(ended)
     lines = [f"verdict {word}{'  (interrupted)' * ended.interrupted}", *body]
     where = from_current_folder(run.path)
@@ -68,7 +68,7 @@ def answer(ended: Results, details: str = "labrys show") -> list[str]:
     """Return the reason for a run's verdict. `details` is the command or flag for the rest."""
     checkers = worth_showing(ended.checkers, ended.errors)
     errors, rest = text.rig_error_lines(ended.errors), f"see {details}"
-    load = text._load_in_words(ended)
+    load = text.load_in_words(ended)
     if ended.verdict is Verdict.VALID:
         lines = _what_was_checked(checkers, load, details)
     elif ended.verdict is Verdict.INVALID:
@@ -141,7 +141,7 @@ def _limits_trust(name: str, check: CheckResult) -> bool:
 
 
 def _in_full(finding: Finding, rest: str) -> list[str]:
-    notes = text._note_lines(notes_of(finding), rest, _EVIDENCE_LINES_MAX)
+    notes = text.note_lines(notes_of(finding), rest, _EVIDENCE_LINES_MAX)
     return [*text.finding_lines(finding, rest), *(f"  {line}" for line in notes)]
 
 

@@ -138,7 +138,7 @@ def findings_of(results: Mapping[str, Any]) -> Iterator[tuple[Failure, Finding]]
     explained = {checker for checker, _ in found}
     found += [(name, Finding(checks[name].summary)) for name in checks if name not in explained]
     for checker, finding in found:
-        yield _failure(checker, finding), finding
+        yield failure(checker, finding), finding
 
 
 def sentences_of(results: Mapping[str, Any]) -> dict[str, str]:
@@ -183,7 +183,7 @@ def in_plain_words(line: str) -> str:
     return "-".join([word for word in words if not _BY_CHANCE.search(word)][:_WORDS_MAX])
 
 
-def _failure(checker: str, finding: Finding) -> Failure:
+def failure(checker: str, finding: Finding) -> Failure:
     """Return the failure of a finding."""
     data = finding.data
     anomaly = str(data.get("anomaly", ""))

@@ -6,7 +6,7 @@ from typing import Final
 import msgspec
 
 from labrys.checkers.budget import Budget
-from labrys.checkers.checker import DataChecker, Evidence, _run_within_memory
+from labrys.checkers.checker import DataChecker, Evidence, run_within_memory
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.history import History, Operation
 from labrys.checkers.linearizability.checker import Linearizable
@@ -23,7 +23,7 @@ _EXPLAINED_MAX: Final = 100_000
 """So many operations are held in memory at a time, to explain what is wrong with them."""
 
 
-class _InColumns(msgspec.Struct, frozen=True):
+class InColumns(msgspec.Struct, frozen=True):
     """Registers with few values, without keeping their operations."""
 
     checker: DataChecker
@@ -61,11 +61,11 @@ class _InColumns(msgspec.Struct, frozen=True):
         evidence: Evidence,
     ) -> CheckResult:
         """Read the operations of some keys again, and judge them as usual."""
-        again = (one for one in pairs(numbered(events._plain())) if one[1].invoke.key in keys)
+        again = (one for one in pairs(numbered(events.plain())) if one[1].invoke.key in keys)
         key = next(iter(keys))
-        if columns._count(key) <= _EXPLAINED_MAX:
+        if columns.count(key) <= _EXPLAINED_MAX:
             history = History([op for op, _ in again], monotonic=False, clients=self.clients)
-            return _run_within_memory(main, history, evidence)
+            return run_within_memory(main, history, evidence)
         from labrys.checkers.formats.streaming.spool import Spool, scratch_file
         from labrys.checkers.long.stored import give_operations
 
@@ -73,16 +73,16 @@ class _InColumns(msgspec.Struct, frozen=True):
             return Operation(invoke, completion, self.clients.get(int(invoke.process)))
 
         subject = columns.subject(key)
-        operations = in_order(_without_waiting(again, columns._unended()), operation)
+        operations = in_order(_without_waiting(again, columns.unended()), operation)
         with scratch_file() as file:
             give_operations(subject, operations, Spool(file, list[Operation]))
-            return main._check_subjects([subject], evidence)
+            return main.check_subjects([subject], evidence)
 
 
 def _read_columns(events: EventFile, model: Model, *, any_values: bool = False) -> Columns:
     columns = Columns(model)
     try:
-        columns._read(events, any_values=any_values)
+        columns.read(events, any_values=any_values)
     except RecursionError:  # read as a whole, the file is refused with its name
         raise Unfit("its values are nested too deeply") from None
     return columns
@@ -107,11 +107,11 @@ def _in_groups(keys: Iterable[str | None], columns: Columns) -> Iterator[set[str
     """Yield as many keys at a time as fit into memory, the short ones first; a long one alone."""
     group: set[str | None] = set()
     steps = 0
-    for key in sorted(keys, key=columns._count):
-        steps += columns._count(key)
+    for key in sorted(keys, key=columns.count):
+        steps += columns.count(key)
         if group and steps > _EXPLAINED_MAX:
             yield group
-            group, steps = set(), columns._count(key)
+            group, steps = set(), columns.count(key)
         group.add(key)
     if group:
         yield group

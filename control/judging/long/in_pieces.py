@@ -9,12 +9,12 @@ from typing import Final, NamedTuple
 import msgspec
 
 from labrys.checkers import kinds
-from labrys.checkers.budget import Budget, BudgetSpent, _Overdue
+from labrys.checkers.budget import Budget, BudgetSpent, Overdue
 from labrys.checkers.checker import DataChecker, Evidence, run_checker
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.formats.streaming.validation import Conduct
 from labrys.checkers.history import PHASE, History, HistoryError
-from labrys.checkers.linearizability.checker import Linearizable, _contradiction
+from labrys.checkers.linearizability.checker import Linearizable, contradiction
 from labrys.checkers.linearizability.distinct.outcome import Violation
 from labrys.checkers.linearizability.object_history import Reading, Subject
 from labrys.checkers.long.pairing import Pair, numbered, pairs
@@ -40,7 +40,7 @@ class _Violation(NamedTuple):
     event: Op
 
 
-class _InPieces(msgspec.Struct, frozen=True):
+class InPieces(msgspec.Struct, frozen=True):
     """Registers with distinct values, of a file in normal form."""
 
     checker: DataChecker
@@ -50,7 +50,7 @@ class _InPieces(msgspec.Struct, frozen=True):
     def judge(self, events: EventFile, evidence: Evidence) -> CheckResult:
         stream = stream_of(self.checker)
         budget = Budget(msgspec.structs.replace(evidence.limits, memory_used_mib=None))
-        for batch in events._plain_batches():
+        for batch in events.plain_batches():
             if (violation := _first_violation(stream, batch)) is not None:
                 if events.recorded_bytes is None and _wants_more(self.checker, stream):
                     raise Unfit("--all-keys requires reading the whole history at once")
@@ -77,7 +77,7 @@ class _InPieces(msgspec.Struct, frozen=True):
         marks: list[Op] = []
 
         def noting_marks() -> Iterator[Op]:
-            for op in islice(numbered(EventFile(events.path)._plain()), count):
+            for op in islice(numbered(EventFile(events.path).plain()), count):
                 if op.f == PHASE and not op.is_client:
                     marks.append(op)
                 yield op
@@ -86,7 +86,7 @@ class _InPieces(msgspec.Struct, frozen=True):
             return (one for one in pairs(noting_marks()) if one[1].invoke.key == stream.key)
 
         finding = None
-        with suppress(_Overdue, MemoryError):
+        with suppress(Overdue, MemoryError):
             if (usual := self._as_usual(of_key(), marks, evidence)) is not None:
                 return msgspec.structs.replace(usual, summary=summary)
             finding = self._by_excerpt(violation, stream.key, of_key, evidence)
@@ -132,14 +132,14 @@ class _InPieces(msgspec.Struct, frozen=True):
             return None
         if not isinstance(subject.outcome, Violation):
             return None
-        finding = _contradiction(subject, subject.outcome, Budget(evidence.limits)).finding
+        finding = contradiction(subject, subject.outcome, Budget(evidence.limits)).finding
         return finding if finding and some.changed.isdisjoint(finding.ops) else None
 
     def _history(self, ops: Iterable[Op]) -> History:
         return History(ops, monotonic=False, clients=self.clients)
 
 
-class _Growing(msgspec.Struct, frozen=True):
+class Growing(msgspec.Struct, frozen=True):
     """The same of a file that is being written, as long as it is in normal form.
 
     Later lines can still excuse a violation: the end of a write that was under way may tell of
@@ -150,7 +150,7 @@ class _Growing(msgspec.Struct, frozen=True):
     checker: DataChecker
 
     def judge(self, events: EventFile, evidence: Evidence) -> CheckResult:
-        stream, conduct, pieces = stream_of(self.checker), Conduct(), _InPieces(self.checker)
+        stream, conduct, pieces = stream_of(self.checker), Conduct(), InPieces(self.checker)
         violation: _Violation | None = None
         first_told: tuple[float, str | None] | None = None
 
@@ -170,8 +170,8 @@ class _Growing(msgspec.Struct, frozen=True):
             is_long_ago = time.monotonic() - since > _LATE_S and kind not in _NEED_A_WRITE
             return _may_be_excused(violation, conduct) and not is_long_ago and events.more()
 
-        file = events._growing(more)
-        for batch in file._plain_batches():
+        file = events.growing(more)
+        for batch in file.plain_batches():
             conduct.see(batch)
             conduct.assert_normal()
             violation = violation or _first_violation(stream, batch)
@@ -180,7 +180,7 @@ class _Growing(msgspec.Struct, frozen=True):
 
 
 def _wants_more(checker: DataChecker, stream: Stream) -> bool:
-    return isinstance(checker, Linearizable) and checker._all_keys and stream.key is not None
+    return isinstance(checker, Linearizable) and checker.all_keys and stream.key is not None
 
 
 def _may_be_excused(violation: _Violation, conduct: Conduct) -> bool:

@@ -33,7 +33,7 @@ from labrys.control.base.forking import Died, forked_map
 from labrys.control.base.interruption import Interrupted
 from labrys.control.errors import MachineError
 from labrys.control.judging.long.progress import CheckProgress
-from labrys.control.judging.long.strategies import _judge_apart, judge_events
+from labrys.control.judging.long.strategies import judge_apart, judge_events
 from labrys.control.judging.rules.facts import Part, Results
 from labrys.control.judging.rules.overview import Overview, Survey
 
@@ -58,7 +58,7 @@ def judge_long(
     `main` is the one for the data of the clients. Raises HistoryError, and Interrupted once the
     user does not want to wait.
     """
-    evidence = msgspec.structs.replace(evidence, _operations=history.operations)
+    evidence = msgspec.structs.replace(evidence, operations=history.operations)
     progress = CheckProgress(evidence.limits, say, len(history), len(_PASSES))
     survey, checkers = survey or Survey(history.phases), [main, *others]
     passes = _Passes(main, others, history, evidence, progress)
@@ -101,11 +101,11 @@ def judge_long_part(
                 measure.see(operation, history.phases.of(operation.call))
             return measure.result()
         if isinstance(checker, KeyChecker):
-            with suppress(Unfit), history._divided(part(history)) as portions:
+            with suppress(Unfit), history.divided(part(history)) as portions:
                 return checker.check_portions(portions, evidence)
         return judged(checker, History(part(with_calls(history, history.path))), evidence)
 
-    evidence = msgspec.structs.replace(evidence, _operations=operations)
+    evidence = msgspec.structs.replace(evidence, operations=operations)
     return run_checker(_AsItFits(checker.name, judge), History(()), evidence)
 
 
@@ -173,18 +173,18 @@ class _Passes:
             return checker.check_portions(each, self._evidence)
         if checker is self._main:
             return judge_events(self._main, self._history.file, self._evidence)
-        return _judge_apart(checker, self._history.path, self._evidence)
+        return judge_apart(checker, self._history.path, self._evidence)
 
     @cached_property
     def _portions(self) -> Portions | None:
         with suppress(Unfit):
             ops = chain.from_iterable(self._batches(_DATA, _DIVIDING_SHARE))
-            return self._cleanup.enter_context(self._history._divided(ops))
+            return self._cleanup.enter_context(self._history.divided(ops))
         return None
 
     def _batches(self, place: int, share: float = 1) -> Iterable[list[Op]]:
         count = max(1, len(self._history))
-        batches = self._history._batches()
+        batches = self._history.batches()
         return self._progress.through(batches, lambda ops: len(ops) / count, place, share)
 
     def _of_registers(self) -> Results:
@@ -203,7 +203,7 @@ class _Passes:
             del stream
 
             def portions(keys: Collection[str | None]) -> Iterator[History]:
-                return history._portions_of(keys, min(1, _SKEW * len(keys) / sifted.keys))
+                return history.portions_of(keys, min(1, _SKEW * len(keys) / sifted.keys))
 
             found = main.proven(sifted.keys, sifted.operations)
             if sifted.suspects:
@@ -224,7 +224,7 @@ def _has_same_registers(checker: Checker, main: Linearizable) -> TypeGuard[Respo
     return (
         isinstance(checker, Responses)
         and checker.of_registers
-        and checker._initial is main.how.get("initial") is None
+        and checker.initial is main.how.get("initial") is None
         and main.how.get("nil_read") != "any"
     )
 

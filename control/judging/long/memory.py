@@ -56,7 +56,7 @@ class OutOfMemory(MemoryError):
 @contextmanager
 def limited(memory_mib: int) -> Iterator[None]:
     """Raise `OutOfMemory` when this block needs more memory than that, or more than is free."""
-    free_mib = _free_mib()
+    free_mib = memory_left_mib()
     reserve_mib = min(_RESERVE_MIB, free_mib // 2)
     allowed_mib = min(memory_mib, free_mib - reserve_mib)
     reason = f"reached {allowed_mib:,} MiB of memory"
@@ -118,12 +118,12 @@ os.register_at_fork(after_in_child=_watch_in_child)
 
 def assert_fits(path: Path, *joined: Path) -> None:
     """Raise MemoryError if a history is certainly too large to be read. Raises OSError."""
-    least_mib = sum(map(_least_mib, (path, *joined)))
-    if least_mib > _free_mib():
+    least_mib = sum(map(history_least_mib, (path, *joined)))
+    if least_mib > memory_left_mib():
         raise MemoryError(f"this history needs about {least_mib * 3 // 2:,} MiB of memory")
 
 
-def _least_mib(path: Path) -> int:
+def history_least_mib(path: Path) -> int:
     """Return what a history takes in memory at least, by how its file begins. Raises OSError."""
     size = unpacked_size(path)
     head = read_head(path)
@@ -154,7 +154,7 @@ def _statm(field: int) -> int:
     return int(pages) * os.sysconf("SC_PAGE_SIZE")
 
 
-def _free_mib() -> int:
+def memory_left_mib() -> int:
     """Return how much memory is left for this process, on this machine or in this container."""
     try:
         lines = Path("/proc/meminfo").read_text().splitlines()

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 import msgspec
 
-from labrys.checkers.checker import Evidence, _run_within_memory
+from labrys.checkers.checker import Evidence, run_within_memory
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.formats.keyed import is_keyed
 from labrys.checkers.formats.streaming.validation import Conduct
@@ -23,9 +23,9 @@ class PackedTransactions(msgspec.Struct, frozen=True):
 
     def judge(self, events: EventFile, evidence: Evidence) -> CheckResult:
         """See `Strategy`."""
-        if events.keyed is None and is_keyed(events._plain()) is not False:
+        if events.keyed is None and is_keyed(events.plain()) is not False:
             raise Unfit("its keys may be in its values")
-        result = _run_within_memory(_OfFile(self.checker, events), History(()), evidence)
+        result = run_within_memory(_OfFile(self.checker, events), History(()), evidence)
         if result.verdict is Verdict.ERROR:
             raise Unfit(result.summary)  # read as a whole, the error gets its line
         return result
@@ -42,13 +42,13 @@ class _OfFile:
 
     def check(self, history: History, evidence: Evidence) -> CheckResult:
         try:
-            return self._checker._check_packed(operations_of(self._normal()), evidence)
+            return self._checker.check_packed(operations_of(self._normal()), evidence)
         except (Unfit, HistoryError) as error:
             return CheckResult(Verdict.ERROR, str(error))
 
     def _normal(self) -> Iterator[Op]:
         conduct = Conduct()
-        for batch in self._events._plain_batches():
+        for batch in self._events.plain_batches():
             conduct.see(batch)
             conduct.assert_normal()
             if any(op.key is not None for op in batch):

@@ -19,8 +19,8 @@ from labrys.checkers.checker import (
     Evidence,
     KeyChecker,
     Limits,
-    _run_within_memory,
     run_checker,
+    run_within_memory,
 )
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.formats.read import with_line
@@ -32,8 +32,8 @@ from labrys.checkers.models import MODELS
 from labrys.checkers.verdict import Cause, CheckResult, Verdict
 from labrys.control.base.forking import apart
 from labrys.control.judging.long import memory
-from labrys.control.judging.long.in_columns import _InColumns
-from labrys.control.judging.long.in_pieces import _Growing, _InPieces
+from labrys.control.judging.long.in_columns import InColumns
+from labrys.control.judging.long.in_pieces import Growing, InPieces
 
 # What only runs and large files need is imported where it is used: it would slow a small check.
 
@@ -58,25 +58,25 @@ def strategies(
 ) -> Sequence[Strategy]:
     """Return the ways to judge a file, in the order in which to try them. Raises OSError."""
     if events.more is not None:
-        return [_Limited(_Growing(checker))]
+        return [_Limited(Growing(checker))]
     if events.history is not None:
         return [_Limited(_Whole(checker))]
     if events.recorded_bytes is not None:  # a long run, whose process has to stay small
         return [
             _ByCheckpoint(checker),
-            _InPieces(checker, has_deadline=False),
+            InPieces(checker, has_deadline=False),
             _WholeApart(checker),
         ]
     held_mib = min(_HELD_MIB_MAX, memory_mib / 3)
     ways: list[Strategy] = [_Whole(checker), _Normalised(checker, held_mib)]
-    if events._kept is None and memory._least_mib(events.path) > held_mib:
+    if events.kept is None and memory.history_least_mib(events.path) > held_mib:
         ways.reverse()
-    return [_Limited(way) for way in (_InColumns(checker), *_packing(checker, events), *ways)]
+    return [_Limited(way) for way in (InColumns(checker), *_packing(checker, events), *ways)]
 
 
 def _packing(checker: Checker, events: EventFile) -> Sequence[Strategy]:
     """Return the way for many transactions, if this file has them. Raises OSError."""
-    if checker.name != "transactions" or memory._least_mib(events.path) < _PACKED_MIB:
+    if checker.name != "transactions" or memory.history_least_mib(events.path) < _PACKED_MIB:
         return []
     from labrys.checkers.transactions.checker import Transactions
     from labrys.control.judging.long.packed_transactions import PackedTransactions
@@ -136,7 +136,7 @@ class _Whole(msgspec.Struct, frozen=True):
             memory.assert_fits(events.path, *map(Path, events.joined))
         history = events.whole()
         self._assert_fits(history, events)
-        return _run_within_memory(self.checker, history, evidence)
+        return run_within_memory(self.checker, history, evidence)
 
     def _assert_fits(self, history: History, events: EventFile) -> None:
         checker = self.checker
@@ -171,10 +171,10 @@ class _Normalised(msgspec.Struct, frozen=True):
             ways: list[Strategy] = [_ByKey(checker, normal.clients, self.held_mib)]
             if isinstance(checker, Linearizable) and checker.model.is_register:
                 ways = [
-                    *([] if normal.events is events else [_InColumns(checker, normal.clients)]),
+                    *([] if normal.events is events else [InColumns(checker, normal.clients)]),
                     _ByKey(checker, normal.clients, self.held_mib, fits_always=True),
-                    _InPieces(checker, normal.clients),
-                    _InColumns(checker, normal.clients, is_last_resort=True),
+                    InPieces(checker, normal.clients),
+                    InColumns(checker, normal.clients, is_last_resort=True),
                 ]
             result = _by_first(ways, normal.events, evidence)
         if result.verdict in normal.doubts:
@@ -202,7 +202,7 @@ class _ByKey(msgspec.Struct, frozen=True):
             count += lines.count(b"\n")
         share = self.held_mib / max(size_mib, self.held_mib)
         each = portions(
-            numbered(events._plain()),
+            numbered(events.plain()),
             math.ceil(_PORTIONS_HELD / share),
             events_max=(count + 1) * (share if self.fits_always else max(share, 0.75)),
             clients=self.clients,
@@ -219,10 +219,10 @@ class _WholeApart(msgspec.Struct, frozen=True):
     checker: DataChecker
 
     def judge(self, events: EventFile, evidence: Evidence) -> CheckResult:
-        return _judge_apart(self.checker, events.path, evidence)
+        return judge_apart(self.checker, events.path, evidence)
 
 
-def _judge_apart(checker: Checker, path: Path, evidence: Evidence) -> CheckResult:
+def judge_apart(checker: Checker, path: Path, evidence: Evidence) -> CheckResult:
     """Give a checker the whole history, in another process; unknown if it does not fit there."""
     from labrys.checkers.responses.calls_file import read_with_calls
 

@@ -135,9 +135,9 @@ def _follow(path: str, runs_dir: Path, reading: Reading) -> tuple[Checked, bool]
 
     What cannot be judged in pieces is judged at the end. Also says whether it was interrupted.
     """
-    from labrys.control.judging.offline.follow import _WithGrace, while_written
+    from labrys.control.judging.offline.follow import WithGrace, while_written
 
-    with _WithGrace().installed() as interruption:
+    with WithGrace().installed() as interruption:
         more = while_written(Path(path), interruption)
         try:
             if reading.all_keys:
@@ -216,7 +216,7 @@ def _check_run(run: "RunDirectory", reading: Reading) -> Checked:
     _assert_read_as_recorded(run, reading)
     from labrys.control.systems.user_code.run_code import stand_ins
 
-    spec = _allowed(run, run._spec_to_judge)
+    spec = _allowed(run, run.spec_to_judge)
     checked = _check_as(run, spec, reading)
     is_doubtful = spec.system in stand_ins and checked.verdict is Verdict.VALID
     if is_doubtful and reading.level is None and run.stored_results().verdict is not Verdict.VALID:
@@ -249,7 +249,7 @@ def _check_as(run: "RunDirectory", spec: "Spec", reading: Reading) -> Checked:
             "--level: this test sets its own model, so check its history file instead: labrys "
             f"check {run.history} --model {results.model} --level {reading.level}"
         )
-    budget = reading._limits()
+    budget = reading.limits()
     try:
         with memory.limited(reading.memory_mib):
             checkers = _judged_again(run, spec, results, budget)
@@ -306,7 +306,7 @@ def _judged_again(
     from labrys.checkers.run.liveness import NotRecovered
     from labrys.checkers.run.preload import preloaded_in
     from labrys.control.judging.offline.stored_scenario import stored_scenario
-    from labrys.control.nemesis.ledger import _read_losses, read_ledger
+    from labrys.control.nemesis.ledger import read_ledger, read_losses
     from labrys.control.store.files.log_files import read_log_files
     from labrys.control.store.files.long_logs import logs_with_progress
     from labrys.control.store.files.roles import read_roles
@@ -315,14 +315,14 @@ def _judged_again(
     scenario = stored_scenario(spec, results)
     main = judge.main_checker(scenario, results.model)
     by_evidence = (
-        partial(judge.judge_test, scenario, main, run._history_with_calls())
+        partial(judge.judge_test, scenario, main, run.history_with_calls())
         if run.is_of_cluster
         else partial(
             judge.judge_run,
             scenario,
             run.stored_history(),
-            losses=_read_losses(run.ledger),
-            _roles=read_roles(run.path),
+            losses=read_losses(run.ledger),
+            roles=read_roles(run.path),
             say=partial(click.echo, err=True),
         )
     )
@@ -330,8 +330,8 @@ def _judged_again(
     checkers = by_evidence(
         faults=read_ledger(run.ledger),
         logs=logs_with_progress(run, partial(click.echo, err=True)),
-        _service_logs=run._service_logs(),
-        _log_files=read_log_files(run.path),
+        service_logs=run.service_logs(),
+        log_files=read_log_files(run.path),
         preloaded=preloaded_in(results.checkers) if spec.preload else None,
         end_states=results.end_states,
         budget=budget,

@@ -19,7 +19,7 @@ from labrys.checkers.catalogue import (
 )
 from labrys.checkers.checker import DataChecker, Evidence, Limits
 from labrys.checkers.formats.event_lines import EventFile
-from labrys.checkers.formats.read import AUTO, INITIAL, _detect_all
+from labrys.checkers.formats.read import AUTO, INITIAL, detect_all
 from labrys.checkers.formats.records.layout import USUAL, Layout
 from labrys.checkers.history import History, HistoryError
 from labrys.checkers.kinds import UNWRITTEN
@@ -74,7 +74,7 @@ class Reading(msgspec.Struct, frozen=True):
     has_default_time: bool = False
     """Whether the user has not chosen `seconds`, so that a long run may take longer."""
 
-    def _limits(self) -> Limits:
+    def limits(self) -> Limits:
         """Return the limits of a check that begins now."""
         limits = judge.limits(self.seconds, self.memory_mib, self.moves)
         return msgspec.structs.replace(limits, started_at=time.monotonic())
@@ -87,10 +87,10 @@ def check_file(
 
     Raises UsageError if it is no history of this kind, and OutOfMemory.
     """
-    limits = reading._limits()
-    with _refusing(path):
+    limits = reading.limits()
+    with refusing(path):
         is_auto = reading.file_format == AUTO
-        file_format = _detect_all((path, *joined)) if is_auto else reading.file_format
+        file_format = detect_all((path, *joined)) if is_auto else reading.file_format
         if reading.model is None:
             raise UsageError(
                 f"{path}: the model of this history is not known: "
@@ -123,7 +123,7 @@ def check_in_pieces(
     """
     if reading.model is None:
         raise Unfit("its model is not known")
-    with _refusing(path):
+    with refusing(path):
         form = "jsonl" if reading.file_format == AUTO else reading.file_format
         events = EventFile(path, form, keyed=reading.keyed, more=more, layout=reading.layout)
         limits = judge.limits(reading.seconds, reading.memory_mib, reading.moves)
@@ -131,7 +131,7 @@ def check_in_pieces(
 
 
 @contextmanager
-def _refusing(path: str) -> Iterator[None]:
+def refusing(path: str) -> Iterator[None]:
     """Raise UsageError for what is wrong with the file."""
     try:
         yield

@@ -22,7 +22,7 @@ _GRACE_S: Final = 1.0
 """How long after a signal the verdict on the events so far may take."""
 
 
-class _WithGrace(Interruption):
+class WithGrace(Interruption):
     """A signal ends the wait for more events, and raises KeyboardInterrupt a moment later."""
 
     @contextmanager

@@ -12,7 +12,7 @@ from typing import Final
 
 import msgspec
 
-from labrys.checkers.budget import _Overdue
+from labrys.checkers.budget import Overdue
 from labrys.checkers.formats.read import read_any
 from labrys.checkers.history import History
 from labrys.checkers.verdict import Cause, CheckResult, Verdict
@@ -21,7 +21,7 @@ from labrys.control.errors import UsageError
 from labrys.control.judging import judge
 from labrys.control.judging.deadline import deadline, out_of_time
 from labrys.control.judging.long import memory
-from labrys.control.judging.offline.check_file import Checked, Reading, _refusing, check_file
+from labrys.control.judging.offline.check_file import Checked, Reading, check_file, refusing
 from labrys.control.judging.offline.flags import flags_for_files
 
 JEPSEN_FILES: Final = ("history.edn", "history.txt", "jepsen.log")
@@ -47,7 +47,7 @@ def within_limits(path: str, reading: Reading, check: Callable[[], Checked]) -> 
             "memory",
             CheckResult(Verdict.UNKNOWN, error.reason, hint=error.hint, cause=Cause.LIMIT),
         )
-    except _Overdue:
+    except Overdue:
         name, result = "time", out_of_time(reading.seconds)
     return Checked(path, result.verdict, {}, {name: result})
 
@@ -76,8 +76,8 @@ def check_etcd_report(path: str, reading: Reading) -> Checked:
     from labrys.checkers.etcd.checker import NAME, check_report
 
     def check() -> Checked:
-        with _refusing(path), deadline(reading.seconds), memory.limited(reading.memory_mib):
-            result = check_report(Path(path), reading._limits())
+        with refusing(path), deadline(reading.seconds), memory.limited(reading.memory_mib):
+            result = check_report(Path(path), reading.limits())
         return Checked(path, result.verdict, {"format": "etcd-report"}, {NAME: result})
 
     _assert_no_flags(path, reading)
@@ -89,7 +89,7 @@ def read_etcd_report(path: str, reading: Reading) -> History:
     from labrys.control.judging.offline.etcd_history import history_of
 
     _assert_no_flags(path, reading)
-    with _refusing(path), _refusing_excess(path, reading):
+    with refusing(path), _refusing_excess(path, reading):
         return history_of(Path(path))
 
 
@@ -123,7 +123,7 @@ def _check(
 
 def _read(paths: Sequence[str], reading: Reading) -> History:
     first, *joined = paths
-    with _refusing(first), _refusing_excess(first, reading):
+    with refusing(first), _refusing_excess(first, reading):
         memory.assert_fits(*map(Path, paths))
         return read_any(
             first, reading.file_format, keyed=reading.keyed, layout=reading.layout, joined=joined
@@ -170,7 +170,7 @@ def _refusing_excess(path: str, reading: Reading) -> Iterator[None]:
             f"{path}: too large to inspect: {error.reason}; {error.hint}. 'labrys check' may "
             "still work, because it can read a large file in pieces"
         ) from None
-    except _Overdue:
+    except Overdue:
         raise UsageError(
             f"{path}: too large to inspect: reading it takes more than {reading.seconds:g} s; "
             "raise --check-timeout"

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from labrys.checkers.formats.read import AUTO, _read_text, detect
+from labrys.checkers.formats.read import AUTO, detect, read_text
 from labrys.checkers.formats.records.join import is_of_one_client
 from labrys.checkers.formats.text_file import read_head
 from labrys.control.judging.offline.check_file import Reading
@@ -28,4 +28,4 @@ def _is_of_one_client(path: str, reading: Reading) -> bool:
     form = detect(path) if reading.file_format == AUTO else reading.file_format
     head = read_head(path, _HEAD_BYTES)
     lines = head[: head.rfind("\n") + 1] or head
-    return is_of_one_client(_read_text(lines.encode(), form, reading.layout))
+    return is_of_one_client(read_text(lines.encode(), form, reading.layout))

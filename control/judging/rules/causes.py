@@ -15,7 +15,7 @@ from labrys.checkers.run import liveness as _liveness
 from labrys.checkers.run.assertions import Assertions
 from labrys.checkers.run.coverage import FaultCoverage
 from labrys.checkers.run.damage import damage_hint
-from labrys.checkers.run.errors import UnhandledErrors, _example
+from labrys.checkers.run.errors import UnhandledErrors, example
 from labrys.checkers.run.power import power_hint
 from labrys.checkers.run.stats import Stats
 from labrys.checkers.support.final_phases import FINAL_WRITES, REREADS
@@ -113,7 +113,7 @@ def _most_frequent_error(overview: Overview, functions: Collection[str]) -> str 
             counts[code] += count
             firsts.setdefault(code, first)
     for code, count in counts.most_common(1):
-        words = " ".join(_example(firsts[code]).split())
+        words = " ".join(example(firsts[code]).split())
         return f"the most frequent error, {counted(count, 'time')}, was {code}{words}"
     return None
 

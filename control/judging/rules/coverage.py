@@ -17,7 +17,7 @@ from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 from labrys.control.judging.rules.facts import Facts, Results
 from labrys.control.nemesis.events.events import asked
 from labrys.control.nemesis.faults.answers import Answers
-from labrys.control.nemesis.nemesis import _KINDS, Faults
+from labrys.control.nemesis.nemesis import KINDS, Faults
 from labrys.control.nemesis.network.rule_fault import RuleFault
 from labrys.workloads.booleans import as_boolean
 
@@ -57,7 +57,7 @@ def excuse_optional_faults(results: Results, facts: Facts) -> Results:
 
 
 def _is_between_nodes(kind: str) -> bool:
-    return kind in _KINDS and issubclass(_KINDS[kind], RuleFault) and kind != Answers.kind
+    return kind in KINDS and issubclass(KINDS[kind], RuleFault) and kind != Answers.kind
 
 
 def require_events(results: Results, facts: Facts) -> Results:

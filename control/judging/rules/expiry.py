@@ -25,7 +25,7 @@ from labrys.checkers.run import evidence as _evidence
 from labrys.checkers.run import liveness as _liveness
 from labrys.checkers.run.assertions import Assertions
 from labrys.checkers.run.availability import Availability
-from labrys.checkers.run.errors import UnhandledErrors, _is_mistake, error_code, was_answered
+from labrys.checkers.run.errors import UnhandledErrors, error_code, is_mistake, was_answered
 from labrys.checkers.run.stats import Stats
 from labrys.checkers.text import json_text
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
@@ -43,7 +43,7 @@ _CREDENTIALS: Final = re.compile(
 )
 _GONE: Final = re.compile(r"\b(404|410)\b|not.?found|expired|assert|not-yet", re.IGNORECASE)
 _SERVER_ERROR: Final = re.compile(r"http-5|\b5\d\d (Server|Internal)")
-_HINT: Final = (
+HINT: Final = (
     "add keeps_data_s = math.inf to the system's class if data must never expire, which makes this "
     "a failure; otherwise set keeps_data_s to its lifetime in seconds"
 )
@@ -192,7 +192,7 @@ def _of_final_phase(
     results: Results, events: Events, old: Collection[str | None], *, is_lapsed: bool
 ) -> Results:
     """Accept final reads and writes that failed because their objects were gone."""
-    refused = [one for one in events._of_phase(FINAL) if not one.is_ok]
+    refused = [one for one in events.of_phase(FINAL) if not one.is_ok]
     gone = {one.key for one in refused if one.key in old and _looks_gone(one)}
     is_all_gone = bool(refused) and all(one.key in gone for one in refused)
     amended: Results = {}
@@ -219,7 +219,7 @@ def _says(pattern: re.Pattern[str], operation: Operation) -> bool:
 def _looks_gone(operation: Operation) -> bool:
     """Whether an operation failed as it may on a missing object, even in a careless client."""
     is_said = _says(_GONE, operation) or _says(_CREDENTIALS, operation)
-    return is_said or was_answered(operation) or _is_mistake(error_code(ended(operation)))
+    return is_said or was_answered(operation) or is_mistake(error_code(ended(operation)))
 
 
 def _is_locked_out(operation: Operation, lifetimes: Lifetimes) -> bool:
@@ -259,7 +259,7 @@ def _question_of_data(
     """Say what disappeared after how long, and how to state whether it may."""
     findings = [each for one in excused if one.verdict is Verdict.INVALID for each in one.findings]
     operation = _showing(findings, _suspects(events, late, findings))
-    first = next(op for op in of_keys(events._batches, [operation.key]) if op.is_client)
+    first = next(op for op in of_keys(events.batches, [operation.key]) if op.is_client)
     age_s = lifetimes.between_ns(first.time, ended(operation).time) / 1e9
     what = "data" if operation.key is None else key_name(operation.key)
     says = (
@@ -267,7 +267,7 @@ def _question_of_data(
         f"{ended(operation).index}); labrys cannot tell whether that is a bug or an expiry"
     )
     data = {"key": operation.key, "age_s": round(age_s)}
-    return CheckResult(Verdict.UNKNOWN, says, _HINT, data=data, cause=Cause.UNSTATED)
+    return CheckResult(Verdict.UNKNOWN, says, HINT, data=data, cause=Cause.UNSTATED)
 
 
 def _suspects(events: Events, late: _Late, findings: Sequence[Finding]) -> list[Operation]:

@@ -13,7 +13,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from labrys.checkers import kinds
-from labrys.checkers.fault import FaultEvent, FaultStage, _event_text
+from labrys.checkers.fault import FaultEvent, FaultStage, event_text
 from labrys.checkers.history import FOREVER, History, Operation
 from labrys.checkers.logs.marks import LOG_TICK_NS
 from labrys.checkers.run.facts.calm import GRADUAL
@@ -21,7 +21,7 @@ from labrys.checkers.support.fault_effects import effects_of_kind
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.checkers.wording import node_of
 from labrys.control.nemesis.faults.age import UNTIL_TIMER
-from labrys.control.report.labels import _sides_text, grudge_text
+from labrys.control.report.labels import grudge_text, sides_text
 
 _NAMED_MAX: Final = 3
 _REPEATED: Final = "duplicate-elements"
@@ -86,7 +86,7 @@ class Applied(NamedTuple):
 
     def words(self, node: str | None) -> str:
         """Return the fault, and whether its effect was looked for in vain."""
-        event = f" ({_event_text(self.event, is_brief=True)})" if self.event else ""
+        event = f" ({event_text(self.event, is_brief=True)})" if self.event else ""
         note = "no effect seen" if self.is_unseen else self.note
         return self._what(node) + event + (f" ({note})" if note else "")
 
@@ -107,7 +107,7 @@ class Applied(NamedTuple):
             if nodes and phrase and not self.shadows_built_in:
                 return phrase.format(nodes)
             return f"{self.kind}{mode} {nodes}{to}".strip()
-        if len(grudge) == 1 or _sides_text(grudge, self.targets):
+        if len(grudge) == 1 or sides_text(grudge, self.targets):
             return f"{self.kind} {grudge_text(grudge, self.targets)}"
         unheard = ",".join(map(str, grudge.get(node) or ()))
         deaf = f" ({node} does not hear {unheard})" if unheard else ""

@@ -26,7 +26,7 @@ MINUTE_NS: Final = 60 * SECOND_NS
 _LONG_OUTAGE_S: Final = 120
 
 
-def _stated_s(scenario: Scenario) -> float | None:
+def stated_lifetime_s(scenario: Scenario) -> float | None:
     """Return the system's `keeps_data_s`. The built-in databases keep their data for ever."""
     system = scenario.system
     is_built_in = system.__module__.startswith("labrys.control.systems.builtin.")
@@ -38,7 +38,7 @@ def may_expire(scenario: Scenario) -> bool:
 
     The fault `age` does not count, because a run can end early until that fault begins.
     """
-    stated_s = _stated_s(scenario)
+    stated_s = stated_lifetime_s(scenario)
     if stated_s is not None:
         return stated_s < math.inf
     spec = scenario.spec
@@ -50,12 +50,12 @@ def may_expire(scenario: Scenario) -> bool:
 
 def starts_expiry(scenario: Scenario, op: Op) -> bool:
     """Whether data may rightly expire from this operation on."""
-    return op.process == NEMESIS and op.f == Age.start_f and _stated_s(scenario) is None
+    return op.process == NEMESIS and op.f == Age.start_f and stated_lifetime_s(scenario) is None
 
 
 def can_expire(scenario: Scenario, faults: Sequence[FaultEvent]) -> bool:
     """Whether a violation in a run with these faults can turn out to be an expiry."""
-    stated_s = _stated_s(scenario)
+    stated_s = stated_lifetime_s(scenario)
     if stated_s is not None:
         return stated_s < math.inf
     is_aged = any(one.kind == Age.kind for one in faults)
@@ -86,7 +86,7 @@ class Lifetimes:
         phases: Phases,
         remarks: Sequence[tuple[int, Remark]],
     ) -> None:
-        self._stated_s = _stated_s(scenario)
+        self._stated_s = stated_lifetime_s(scenario)
         self.is_stated = self._stated_s is not None
         self._has_long_waits = _waits_for_late_changes(scenario)
         self._has_long_outage = _has_long_outage(faults)

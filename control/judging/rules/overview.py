@@ -6,10 +6,10 @@ from typing import Final
 
 import msgspec
 
-from labrys.checkers.history import _OK, FOREVER, HEAL, History, Operation, Phases
+from labrys.checkers.history import FOREVER, HEAL, OK, History, Operation, Phases
 from labrys.checkers.op import NEMESIS, Op
 from labrys.checkers.promises.promise import Promise
-from labrys.checkers.run.errors import _is_answer, error_code
+from labrys.checkers.run.errors import error_code, is_answer
 from labrys.control.judging.rules.remarks import Remark, remarks_in
 from labrys.control.nemesis.timing.moves.moves import number_of
 
@@ -62,13 +62,13 @@ class Survey:
         """Take one more operation."""
         seen, invoke, end = self.overview, operation.invoke, operation.completion
         seen.count += 1
-        if end is not None and end.type is _OK:
+        if end is not None and end.type is OK:
             seen.last_successes[end.node or invoke.node] = invoke.index
             if self._spans and (place := bisect_left(self._spans, (invoke.time, 0))):
                 span = self._spans[place - 1]
                 seen.successes_within[span] += end.time < span[1]
         else:
-            seen.unanswered_count += end is None or not _is_answer(end)
+            seen.unanswered_count += end is None or not is_answer(end)
             if end is not None and end.error is not None and len(seen.errors) < _ERRORS_MAX:
                 count, first = seen.errors.get(kind := (invoke.f, error_code(end)), (0, end))
                 seen.errors[kind] = count + 1, first

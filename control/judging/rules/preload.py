@@ -5,7 +5,7 @@ from msgspec.structs import replace
 from labrys.checkers.history import History
 from labrys.checkers.run.preload import NAME, PreloadChecker, preloaded_in
 from labrys.checkers.verdict import Cause, Verdict
-from labrys.control.judging.rules.expiry import _HINT
+from labrys.control.judging.rules.expiry import HINT
 from labrys.control.judging.rules.facts import Facts, Results
 
 
@@ -23,6 +23,6 @@ def excuse_expiry(results: Results, facts: Facts) -> Results:
     elif result.verdict is Verdict.VALID:
         summary = "preloaded keys are gone, but they may have expired"
         result = replace(
-            result, verdict=Verdict.UNKNOWN, summary=summary, hint=_HINT, cause=Cause.UNSTATED
+            result, verdict=Verdict.UNKNOWN, summary=summary, hint=HINT, cause=Cause.UNSTATED
         )
     return results | {NAME: replace(result, data=results[NAME].data)}

@@ -13,7 +13,7 @@ from labrys.checkers.logs.marks import (
     UNKNOWN_CALL,
     without_time,
 )
-from labrys.checkers.logs.tally import _AFTER_UNKNOWN_CALLS
+from labrys.checkers.logs.tally import AFTER_UNKNOWN_CALLS
 from labrys.checkers.run import liveness as _liveness
 from labrys.checkers.run.availability import Availability
 from labrys.checkers.run.messages import FLOOD, FLOOD_HINT, Messages
@@ -34,7 +34,7 @@ _SHARED_FILE_HINT: Final = (
 def excuse_unknown_calls(results: Results, facts: Facts) -> Results:
     """Do not blame a cluster for its liveness if a node crashed after an unknown system call."""
     crashes, liveness = results.get(LogPatterns.name), results.get(_liveness.NAME)
-    is_excused = crashes is not None and _AFTER_UNKNOWN_CALLS in crashes.data
+    is_excused = crashes is not None and AFTER_UNKNOWN_CALLS in crashes.data
     if not is_excused or liveness is None or liveness.verdict is not Verdict.INVALID:
         return results
     summary = (

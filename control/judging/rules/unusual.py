@@ -73,7 +73,7 @@ def _each_has(result: CheckResult, facts: Facts, is_wanted: Callable[[Op], bool]
     def has(finding: Finding) -> bool:
         start = min(finding.ops, default=0) - _AROUND_EVENTS
         end = max(finding.ops, default=0) + _AROUND_EVENTS
-        near = takewhile(lambda op: op.index <= end, facts.events._since(start))
+        near = takewhile(lambda op: op.index <= end, facts.events.since(start))
         return any(
             op.key == finding.key and op.type is OpType.INVOKE and is_wanted(op) for op in near
         )

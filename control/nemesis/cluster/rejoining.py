@@ -5,7 +5,7 @@ from functools import partial
 from typing import Final
 
 from labrys.checkers.logs.marks import OWN_FAULT
-from labrys.control.environments.supervisor import _note_fault
+from labrys.control.environments.supervisor import note_fault
 from labrys.control.errors import ClusterError
 from labrys.control.nemesis.events.polling import poll
 from labrys.control.nemesis.package import FaultPackage, each
@@ -68,4 +68,4 @@ class Rejoining:
     def _note(self, node: str, *, is_in_force: bool) -> None:
         package = self._package
         mark = f"{OWN_FAULT}:{package.kind}"
-        _note_fault(package.env, self._system.process_name, node, mark, is_in_force=is_in_force)
+        note_fault(package.env, self._system.process_name, node, mark, is_in_force=is_in_force)

@@ -172,7 +172,7 @@ class FileSystem:
             node.modified_ns = time.time_ns()
         elif valid & wire.SET_MTIME:
             node.modified_ns = mtime * 1_000_000_000 + mtime_ns
-        self._volume._touch(node)
+        self._volume.touch(node)
         return bytes(16) + attributes(node)
 
     def _readlink(self, request: Request) -> bytes:
@@ -262,7 +262,7 @@ class FileSystem:
         self.counts["writes"] += 1
         file = self._file(request.number)
         if origin & wire.WRITE_CACHE:
-            self._volume._fill(file, offset, offset + size)
+            self._volume.fill(file, offset, offset + size)
         written = self._volume.write(file, offset, data)
         self.counts["short"] += written < size
         if flags & os.O_DSYNC and not self._lies():

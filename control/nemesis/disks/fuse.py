@@ -379,7 +379,7 @@ class Server:
             case "lift":
                 return self._lift()
             case "sync":
-                self._volume._begin_test()
+                self._volume.begin_test()
                 return {}
             case "keep":
                 self._volume.names = wish["names"]

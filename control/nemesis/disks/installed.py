@@ -39,7 +39,7 @@ def copy_of(folder: str) -> Volume:
     for copy, facts in copies.values():
         copy.mode, copy.uid, copy.gid = stat.S_IMODE(facts.st_mode), facts.st_uid, facts.st_gid
         copy.modified_ns = facts.st_mtime_ns
-    volume._begin_test()
+    volume.begin_test()
     return volume
 
 

@@ -14,7 +14,7 @@ Blocks are allocated when data is written out, so an append joins the transactio
 Space from fallocate(2) is marked as unwritten, and its first write changes metadata too.
 """
 
-from labrys.control.nemesis.disks.room import _END, _page_down, _page_up, _Ranges
+from labrys.control.nemesis.disks.room import END, Ranges, page_down, page_up
 
 
 class Metadata:
@@ -23,9 +23,9 @@ class Metadata:
     def __init__(self) -> None:
         self._touched_in = -1
         self._reshaped_in = -1
-        self._unwritten = _Ranges()
+        self._unwritten = Ranges()
         """The pages below the size that were never written."""
-        self._unallocated = _Ranges()
+        self._unallocated = Ranges()
         """The dirty bytes that will change the size or the blocks once they are written out."""
 
     def touch(self, transaction: int) -> None:
@@ -39,22 +39,22 @@ class Metadata:
     def write(self, transaction: int, size: int, low: int, high: int) -> None:
         """Note a write to a file that had this size."""
         self.touch(transaction)
-        self._unwritten.add(_page_up(size), _page_down(low))
+        self._unwritten.add(page_up(size), page_down(low))
         self._unallocated.add(max(low, size), high)
-        for start, end in self._unwritten.within(_page_down(low), _page_up(high)):
+        for start, end in self._unwritten.within(page_down(low), page_up(high)):
             self._unallocated.add(start, end)
             self._unwritten.remove(start, end)
 
     def resize(self, transaction: int, size: int, new_size: int) -> None:
         """Note a truncation, or an extension by a hole."""
         self.reshape(transaction)
-        self._unwritten.add(_page_up(size), _page_up(new_size))
-        self._unwritten.remove(_page_up(new_size), _END)
-        self._unallocated.remove(new_size, _END)
+        self._unwritten.add(page_up(size), page_up(new_size))
+        self._unwritten.remove(page_up(new_size), END)
+        self._unallocated.remove(new_size, END)
 
     def write_out(self, transaction: int, part: tuple[int, int] | None = None) -> None:
         """Note that the dirty data is on its way to the disk, or only the pages of a part."""
-        low, high = (_page_down(part[0]), _page_up(part[1])) if part else (0, _END)
+        low, high = (page_down(part[0]), page_up(part[1])) if part else (0, END)
         if self._unallocated.within(low, high):
             self._unallocated.remove(low, high)
             self.reshape(transaction)

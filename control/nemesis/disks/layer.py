@@ -38,7 +38,7 @@ _FOLDER: Final = "labrys/control/nemesis/disks"
 _READY_WITHIN_S: Final = 60.0
 """It may have to copy a gigabyte first."""
 _POLL_S: Final = 0.02
-_READ_ANSWER: Final = "dd bs=65536 <&3 2>/dev/null"
+READ_ANSWER: Final = "dd bs=65536 <&3 2>/dev/null"
 """Reads the control file. Some versions of `cat` use splice(2), which gets nothing from it."""
 
 
@@ -137,7 +137,7 @@ done
         if process.signal(self._env, node, _NAME, "KILL"):
             process.wait_gone(self._env, node, _NAME)
 
-    def _root(self, node: str) -> str:
+    def root(self, node: str) -> str:
         """Return the folder at which the paths of lost files begin."""
         return self._data(node)
 
@@ -166,7 +166,7 @@ done
         # The control file answers on the same descriptor.
         script = f"""\
 grep -q ' '{shlex.quote(self._data(node))}' fuse ' /proc/mounts || {{ echo {{}}; exit 0; }}
-{{ printf %s {request} >&3 && {_READ_ANSWER}; }} 3<>{shlex.quote(self._control(node))} && exit 0
+{{ printf %s {request} >&3 && {READ_ANSWER}; }} 3<>{shlex.quote(self._control(node))} && exit 0
 tail -n 1 {shlex.quote(self._log(node))} >&2
 exit 1
 """

@@ -33,14 +33,14 @@ def without_numbers(text: str) -> str:
     return _NUMBER.sub("#", _TEMPORARY.sub("#", text))
 
 
-def _updated(stored: str) -> str:
+def updated(stored: str) -> str:
     """Return a stored place, or a pattern for one, with # in the names of temporary files."""
     return _SPELLED_OUT.sub("#", stored)
 
 
-def _matches(pattern: str, place: str) -> bool:
+def matches(pattern: str, place: str) -> bool:
     """Whether a place has a pattern, which may come from an earlier release."""
-    return any(re.search(each, place) for each in (pattern, _updated(pattern)))
+    return any(re.search(each, place) for each in (pattern, updated(pattern)))
 
 
 class Steps:
@@ -86,7 +86,7 @@ class Places:
         One that `is_poor` is chosen only when any will do.
         """
         if self._matching is not None:
-            return _matches(self._matching, place)
+            return matches(self._matching, place)
         if is_poor and waited_s < self._choosy_s:
             return False
         if place not in self._passed_s:

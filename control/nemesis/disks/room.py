@@ -11,19 +11,19 @@ import sys
 from bisect import bisect_left, bisect_right
 
 _PAGE_BYTES = 4096
-_END = sys.maxsize
+END = sys.maxsize
 
 
 class Room:
     """The holes and the reservations of one file."""
 
     def __init__(self) -> None:
-        self._holes = _Ranges()
-        self._reserved = _Ranges()
+        self._holes = Ranges()
+        self._reserved = Ranges()
 
     def taken_bytes(self, size: int) -> int:
         """Return how much room the file takes."""
-        return size - self._holes.count(0, size) + self._reserved.count(size, _END)
+        return size - self._holes.count(0, size) + self._reserved.count(size, END)
 
     def missing_bytes(self, size: int, low: int, high: int) -> int:
         """Return how many bytes from `low` to `high` have no room yet."""
@@ -42,34 +42,34 @@ class Room:
         if low > size:
             self._extend(size, low)
         if self._holes.end:
-            self._holes.remove(_page_down(low), _page_up(high))
+            self._holes.remove(page_down(low), page_up(high))
 
     def resize(self, size: int, new_size: int) -> None:
         """Note a truncation, which gives back reserved room, or an extension by a hole."""
         if new_size > size:
             self._extend(size, new_size)
         else:
-            self._holes.remove(new_size, _END)
-            self._reserved.remove(new_size, _END)
+            self._holes.remove(new_size, END)
+            self._reserved.remove(new_size, END)
 
     def reserve(self, low: int, high: int) -> None:
         """Note a reservation."""
         self._reserved.add(low, high)
-        self._holes.remove(_page_down(low), _page_up(high))
+        self._holes.remove(page_down(low), page_up(high))
 
     def punch(self, size: int, low: int, high: int) -> None:
         """Note that the whole pages in a range have become a hole."""
-        self._reserved.remove(_page_up(low), _page_down(high))
-        self._holes.add(_page_up(low), min(_page_down(high), size))
+        self._reserved.remove(page_up(low), page_down(high))
+        self._holes.add(page_up(low), min(page_down(high), size))
 
     def fill_holes(self) -> None:
         """Forget the holes, after a power failure has changed the content."""
-        self._holes = _Ranges()
+        self._holes = Ranges()
 
     def _extend(self, size: int, new_size: int) -> None:
-        self._holes.add(_page_up(size), new_size)
-        for start, end in self._reserved.within(_page_down(size), _page_up(new_size)):
-            self._holes.remove(_page_down(start), _page_up(end))
+        self._holes.add(page_up(size), new_size)
+        for start, end in self._reserved.within(page_down(size), page_up(new_size)):
+            self._holes.remove(page_down(start), page_up(end))
 
     def _missing(self, size: int, low: int, high: int) -> list[tuple[int, int]]:
         found = self._holes.within(low, min(high, size))
@@ -81,7 +81,7 @@ class Room:
         return found
 
 
-class _Ranges:
+class Ranges:
     """A set of bytes."""
 
     def __init__(self) -> None:
@@ -115,9 +115,9 @@ class _Ranges:
             self._borders[first:last] = [at for at, index in ends if index % 2 != is_member]
 
 
-def _page_down(at: int) -> int:
+def page_down(at: int) -> int:
     return at - at % _PAGE_BYTES
 
 
-def _page_up(at: int) -> int:
+def page_up(at: int) -> int:
     return at + -at % _PAGE_BYTES

@@ -18,7 +18,7 @@ which also makes the earlier changes durable that it depends on. No common file 
 so losses that only `posix` allows are counted separately.
 
 The journal also orders the sizes of files. A truncation or an extension is one step in it, like a
-rename, and becomes durable with the names (`File._commit_size`). A size that grows by appending
+rename, and becomes durable with the names (`File.commit_size`). A size that grows by appending
 enters the journal after its data, so it does not survive if an earlier step is lost.
 
 The kernel writes unflushed changes back after some time (`Volume.writeback_s`). This is computed
@@ -108,7 +108,7 @@ class File(Node):
         """Where the last extension since the flush ends; 0: there was none."""
         self._holes: list[range] = []
         """What writes beyond the end have skipped since the flush."""
-        self._is_size_lost = False
+        self.is_size_lost = False
         """At a power failure: whether the journal lacks every change of its size."""
         self._written_ns = 0
         """When its content last changed."""
@@ -197,7 +197,7 @@ class File(Node):
         """Whether a truncation or an extension is not durable yet."""
         return self._cut_size is not None or self._extended_size > self.synced_size
 
-    def _commit_size(self) -> None:
+    def commit_size(self) -> None:
         """Make its truncations and extensions durable, but none of its data."""
         self._commit_cut()
         self._grow_synced_size(self._extended_size, flushed_from=self._extended_size)
@@ -214,7 +214,7 @@ class File(Node):
         self._cut_size = None
 
     def _sync_set_size(self) -> None:
-        self._commit_size()
+        self.commit_size()
         if self._set_size is not None:
             self._grow_synced_size(self._set_size, flushed_from=self._set_size)
         self._set_size = None
@@ -441,7 +441,7 @@ class Volume:
             else:
                 self._transaction += 1
 
-    def _touch(self, node: Node) -> None:
+    def touch(self, node: Node) -> None:
         """Note a change of an owner, a mode or a time."""
         node._metadata.touch(self._transaction)
         node.changed_ns = time.time_ns()
@@ -454,7 +454,7 @@ class Volume:
         if before_ns == math.inf or (self._pending and self._pending[0].since_ns < before_ns):
             before_ns = math.inf if self._resized else before_ns
             while self._resized:
-                self._resized.pop()._commit_size()
+                self._resized.pop().commit_size()
         self._transaction += before_ns == math.inf
         kept = 0
         for pending in self._pending:
@@ -533,7 +533,7 @@ class Volume:
         file._room.reserve(offset, offset + size)
         self.used_bytes += file.room_bytes - had
 
-    def _fill(self, file: File, low: int, high: int) -> None:
+    def fill(self, file: File, low: int, high: int) -> None:
         """Give room to mapped pages, even on a full disk: Linux does that before they change."""
         had = file.room_bytes
         file._room.write(file.size, low, high)
@@ -561,7 +561,7 @@ class Volume:
         for file in files:
             file.sync()
 
-    def _begin_test(self) -> None:
+    def begin_test(self) -> None:
         """Make everything durable, and forget that it was written."""
         self.sync_all()
         self._was_written = False
@@ -628,7 +628,7 @@ class Volume:
         self.root = self._survivor_tree(self.root, survivors)
         for old, new in survivors.items():
             if isinstance(old, File) and isinstance(new, File):
-                old._is_size_lost = old._written_ns >= lost_from_ns
+                old.is_size_lost = old._written_ns >= lost_from_ns
                 content, lost_bytes, is_torn = surviving(old, unsynced, rng)
                 new.content = content
                 new.sync()
@@ -647,7 +647,7 @@ class Volume:
         facts["never_flushed"] += sum(not file.was_flushed for file in gone)
         was = {new: old for old, new in survivors.items() if isinstance(old, File)}
         left = {path: (was[new], new) for path, new in _paths(self.root)}
-        return facts | losses.listed([*_lost(named, left)])
+        return facts | losses.listed([*lost(named, left)])
 
     def _journal_left(self, unsynced: str, rng: random.Random) -> tuple[int, float]:
         """Return how many changes of names survive, and from when on no change of a size does."""
@@ -657,7 +657,7 @@ class Volume:
         is_whole = unsynced == KEEP or (has_journal and unsynced == ALWAYS_TEAR)
         if is_whole or (self._resized and rng.random() < 0.5):
             for file in self._resized:
-                file._commit_size()
+                file.commit_size()
             return count, math.inf
         if self._resized:
             return 0, 0
@@ -718,7 +718,7 @@ class Volume:
 
     def _drop(self, node: Node) -> None:
         node.links -= 1
-        self._touch(node)
+        self.touch(node)
         if not node.links and isinstance(node, File):
             self.used_bytes -= node.room_bytes
 
@@ -778,7 +778,7 @@ def _paths(root: Directory) -> Iterator[tuple[str, File]]:
                 waiting.append((f"{folder}{os.fsdecode(name)}/", node))
 
 
-def _lost(
+def lost(
     before: Mapping[str, File], after: Mapping[str, tuple[File, File]]
 ) -> Iterator[losses.Loss]:
     """Yield what a power failure took; `after` has by path a file and what is left of it."""
@@ -798,13 +798,13 @@ def surviving(file: File, unsynced: str, rng: random.Random) -> tuple[bytearray,
     if not file.is_dirty or unsynced == KEEP:
         return new, lost_before, False
     whole = old, new
-    is_size_lost = file._is_size_lost or unsynced == LOSE
+    is_size_lost = file.is_size_lost or unsynced == LOSE
     if file._is_resized and not is_size_lost:
         is_size_lost = unsynced != ALWAYS_TEAR and rng.random() < 0.5
         if not is_size_lost:
             file = copy.copy(file)
             file.saved = dict(file.saved)
-            file._commit_size()
+            file.commit_size()
             old = file.durable()
     borders = [
         size

@@ -38,8 +38,8 @@ class Background:
     def outcome(self) -> Outcome:
         """Wait until the fault has been applied, and return what it did."""
         package = self._package
-        poll(package.system, lambda: self.result is not None, package._within_s, _POLL_S)
-        return self.result or self._failed(f"it did not end within {package._within_s:g} s")
+        poll(package.system, lambda: self.result is not None, package.within_s, _POLL_S)
+        return self.result or self._failed(f"it did not end within {package.within_s:g} s")
 
     def _apply(self) -> None:
         self._package.system.sleep(self._planned.plan.get(DELAY, LEAD_S))

@@ -19,7 +19,7 @@ from labrys.checkers.support.fault_effects import COMMAND
 from labrys.control.nemesis.events import events
 from labrys.control.nemesis.events.background import BACKGROUND
 from labrys.control.nemesis.faults.own import OwnFault
-from labrys.control.nemesis.timing.fault_plan import _LANE
+from labrys.control.nemesis.timing.fault_plan import LANE
 from labrys.control.nemesis.timing.moves import conditions
 from labrys.workloads.generator import NEVER, Generator, Pending, Step, assign, template
 from labrys.workloads.generator.context import NEMESIS_MASK, Context
@@ -81,7 +81,7 @@ class Commands:
         """Count an acknowledged write for these kinds, or else for all."""
         for kind in self._packages if kinds is None else kinds:
             self._writes[kind] += 1
-            if self._writes[kind] >= (self._packages[kind]._every_writes or USUAL_EVERY):
+            if self._writes[kind] >= (self._packages[kind].every_writes or USUAL_EVERY):
                 self.send(kind)
 
     def send(self, kind: str, turn: int | None = None) -> None:
@@ -106,7 +106,7 @@ class Commands:
                 self._active[kind, lane] = now_ns + _LINGER_NS
             elif until_ns <= now_ns:
                 del self._active[kind, lane]
-                return _of_nemesis(self._packages[kind].stop_f, {_LANE: lane})
+                return _of_nemesis(self._packages[kind].stop_f, {LANE: lane})
         waits = (now_ns + POLL_NS if each == NEVER else each for each in self._active.values())
         return Pending(min(waits, default=NEVER))
 
@@ -122,7 +122,7 @@ class Commands:
         for lane, its in plans.items():
             if not self._is_running(package.kind, lane):
                 self._active[package.kind, lane] = NEVER
-                how = {COMMAND: True, BACKGROUND: True, events.DELAY: 0, _LANE: lane}
+                how = {COMMAND: True, BACKGROUND: True, events.DELAY: 0, LANE: lane}
                 yield _of_nemesis(package.start_f, {**its, **how})
 
 

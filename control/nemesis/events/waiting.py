@@ -33,14 +33,14 @@ class WaitingFault(FaultPackage):
 
     def __init__(self, env: Environment, system: System, options: Options) -> None:
         super().__init__(env, system, options)
-        self._event_options = events.options_among(options)
-        self._asked = events.asked({"at": self._event_options.at})
-        self._watches = self._make_watches()
+        self.event_options = events.options_among(options)
+        self._asked = events.asked({"at": self.event_options.at})
+        self.watches = self._make_watches()
         self._waiting: Watch | None = None
         self._sighting: Sighting | None = None
         """The event at which the fault is being applied, if it has come."""
         for event in self._asked:
-            if event not in self._watches:
+            if event not in self.watches:
                 raise UsageError(
                     f"{self.kind}: at: {event}: labrys cannot detect this event on these nodes; "
                     "choose another event, or remove `at`"
@@ -56,15 +56,15 @@ class WaitingFault(FaultPackage):
 
     def _draw_event(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the fields of a plan for its event, if it has one."""
-        has_mix = {*self._mix} <= {TIME, *self._watches}
-        return events.draw(self._event_options, self._mix if has_mix else (TIME,), turn, seed)
+        has_mix = {*self._mix} <= {TIME, *self.watches}
+        return events.draw(self.event_options, self._mix if has_mix else (TIME,), turn, seed)
 
     @contextmanager
-    def _at_event(self, planned: Planned) -> Iterator[dict[str, Any]]:
+    def at_event(self, planned: Planned) -> Iterator[dict[str, Any]]:
         """Wait for the event of a plan; the fault falls in the block. See `FaultEvent.at`."""
         plan = planned.plan
         event = plan.get("at", TIME)
-        watch = self._watches.get(event)
+        watch = self.watches.get(event)
         if watch is None:
             yield {} if event == TIME else {"event": event, "waited_s": 0}
             return
@@ -91,12 +91,12 @@ class WaitingFault(FaultPackage):
             self._waiting = self._sighting = None
             watch.end()
 
-    def _acknowledged(self, op: Op) -> None:
+    def acknowledged(self, op: Op) -> None:
         if (watch := self._waiting) is not None:
             watch.acknowledged(op)
 
-    def _see(self, op: Op, *, is_write: bool) -> None:
-        self._watches[REQUEST].see(op, is_write=is_write)
+    def see(self, op: Op, *, is_write: bool) -> None:
+        self.watches[REQUEST].see(op, is_write=is_write)
 
     def _make_watches(self) -> dict[str, Watch]:
         """Return a watch for each event that can be seen on these nodes."""

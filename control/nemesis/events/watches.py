@@ -17,7 +17,7 @@ from labrys.control.environments.base import Environment
 from labrys.control.environments.supervisor import supervisor_of
 from labrys.control.errors import ClusterError
 from labrys.control.nemesis.disks.layer import Layer
-from labrys.control.nemesis.disks.places import Places, _matches, without_numbers
+from labrys.control.nemesis.disks.places import Places, matches, without_numbers
 from labrys.control.nemesis.package import each
 from labrys.control.systems.base import System
 
@@ -50,7 +50,7 @@ class Wish(NamedTuple):
 
     def matches(self, place: str) -> bool:
         """Whether an event at this place may be the one."""
-        return _matches(self.matching or "", place)
+        return matches(self.matching or "", place)
 
     def takes_ack(self, op: Op, waited_s: float) -> bool:
         """Whether this acknowledgement is the one. Targets such as followers may never give one."""

@@ -56,8 +56,8 @@ class Age(FaultPackage):
     options_type = AgeOptions
     choices = "hours"
     without = "only simulated time can be skipped; use --env sim"
-    _within_s = 600.0
-    _options: AgeOptions
+    within_s = 600.0
+    options: AgeOptions
     holds_clients = False
     """Whether no client may begin an operation now, because time is being skipped."""
 
@@ -67,7 +67,7 @@ class Age(FaultPackage):
         return backend_of(environment).is_simulated
 
     @classmethod
-    def _is_survived_by(cls, system: type) -> bool:
+    def is_survived_by(cls, system: type) -> bool:
         """To a program, skipped time looks like a pause of all nodes."""
         for each in classes_of(system).values() or (system,):
             survived = getattr(each, "survives_faults", None)
@@ -78,8 +78,8 @@ class Age(FaultPackage):
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return how much time passes."""
-        plan = {"hours": float(random.Random(f"{seed}/{turn}").choice(self._options.hours))}
-        steps_max = self._options.steps_max
+        plan = {"hours": float(random.Random(f"{seed}/{turn}").choice(self.options.hours))}
+        steps_max = self.options.steps_max
         return plan if steps_max == STEPS_MAX else plan | {"steps_max": steps_max}
 
     def settle(self, plan: Mapping[str, Any]) -> Planned:
@@ -92,7 +92,7 @@ class Age(FaultPackage):
     def see(self, op: Op, *, is_write: bool) -> None:
         """Learn that a client's operation has begun or ended."""
 
-    def _acts_on(self, planned: Planned) -> tuple[()]:
+    def acts_on(self, planned: Planned) -> tuple[()]:
         return ()
 
     def undo(self) -> Outcome:

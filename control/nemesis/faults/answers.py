@@ -24,15 +24,15 @@ from labrys.control.nemesis.targets.target_words import BETWEEN, Target
 from labrys.control.systems.base import HasEndpoint, System
 from labrys.control.systems.roles.stack import Stack
 
-_DROP, _CUT = "drop", "cut"
-_FIELDS_OF_CUT: Final = frozenset({"mode", "seed", "to_clients"})
+_DROP, CUT = "drop", "cut"
+FIELDS_OF_CUT: Final = frozenset({"mode", "seed", "to_clients"})
 """A plan without these fields drops responses."""
 
 
-def _asks_for_cut(given: Mapping[str, Any] | None) -> bool:
+def asks_for_cut(given: Mapping[str, Any] | None) -> bool:
     """Whether a plan, or options that may not have been checked yet, have the mode `cut`."""
     modes = given and given.get("modes", [given.get("mode")])
-    return isinstance(modes, list | tuple) and _CUT in modes
+    return isinstance(modes, list | tuple) and CUT in modes
 
 
 class _AnswersOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_only=True):
@@ -50,9 +50,9 @@ class _AnswersOptions(EventOptions, frozen=True, forbid_unknown_fields=True, kw_
     def check(self, nodes: Sequence[str] | None) -> None:
         """Raise UsageError for invalid values."""
         super().check(nodes)
-        self._check_words("modes", (_DROP, _CUT))
-        if not self.to_clients and _CUT not in self.modes:
-            raise UsageError(f"to_clients: has no effect without modes: [{_CUT}]")
+        self._check_words("modes", (_DROP, CUT))
+        if not self.to_clients and CUT not in self.modes:
+            raise UsageError(f"to_clients: has no effect without modes: [{CUT}]")
 
     def _check_word(self, word: str, nodes: Sequence[str] | None) -> None:
         if BETWEEN not in word:
@@ -90,7 +90,7 @@ class Answers(EventFault, AimedRuleFault):
     _hits_only_servers = True
 
     @classmethod
-    def _out_of_reach(cls, system: type) -> Mapping[str, str]:
+    def out_of_reach(cls, system: type) -> Mapping[str, str]:
         silent = system.without_port if issubclass(system, Stack) else ()
         return dict.fromkeys(silent, "has no client port; set one with Role(port=...)")
 
@@ -107,12 +107,12 @@ class Answers(EventFault, AimedRuleFault):
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the targets and the event, and the mode if it is `cut`."""
-        plan, options = super().plan(turn, seed), self._options
+        plan, options = super().plan(turn, seed), self.options
         if not isinstance(options, _AnswersOptions):
             return plan
         if deal([(mode,) for mode in options.modes], turn, f"{seed}/mode") == _DROP:
             return plan
-        return plan | {"mode": _CUT, "seed": f"{seed}/{turn}", "to_clients": options.to_clients}
+        return plan | {"mode": CUT, "seed": f"{seed}/{turn}", "to_clients": options.to_clients}
 
     def apply(self, planned: Planned) -> Outcome:
         """Put the rule in force on the targets."""
@@ -120,7 +120,7 @@ class Answers(EventFault, AimedRuleFault):
         said = {}
         for node in outcome.done:
             towards = ", ".join(self._towards(node, planned.plan) or ())
-            if isinstance(self._rule(node, planned.plan), net._Cut):
+            if isinstance(self._rule(node, planned.plan), net.Cut):
                 said[node] = f"cuts its responses to {towards or 'clients'}"
             elif towards:
                 said[node] = f"does not answer {towards}"
@@ -140,8 +140,8 @@ class Answers(EventFault, AimedRuleFault):
         towards = self._towards(node, plan)
         port = (self._sighting and self._sighting.port) or self._ports[node]
         peers = None if towards is None else frozenset(towards)
-        if _asks_for_cut(plan) and (peers is not None or plan["to_clients"]):
-            return net._Cut(port, peers, plan["seed"])
+        if asks_for_cut(plan) and (peers is not None or plan["to_clients"]):
+            return net.Cut(port, peers, plan["seed"])
         return net.Mute(port, peers)
 
     def _towards(self, node: str, plan: Mapping[str, Any]) -> list[str] | None:

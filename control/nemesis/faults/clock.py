@@ -144,8 +144,8 @@ class Clock(EventFault):
     needs: ClassVar[frozenset[str]] = frozenset({"ptrace"})
     """PostgreSQL and others refuse to run as root."""
     options_type = ClockOptions
-    _is_one_per_node = True
-    _options: ClockOptions
+    is_one_per_node = True
+    options: ClockOptions
 
     @classmethod
     def obstacle(cls, environment: str) -> str | None:
@@ -165,7 +165,7 @@ class Clock(EventFault):
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the target, and what happens to its clocks."""
-        options = self._options
+        options = self.options
         mode = deal([[mode] for mode in options.modes], turn, f"{seed}/mode")
         rng = random.Random(f"{seed}/how/{turn}")
         how: dict[str, Any] = {"mode": mode.value}

@@ -26,7 +26,7 @@ from typing import Any, ClassVar, Final
 
 from labrys.control.environments.base import Environment, check, on_nodes
 from labrys.control.environments.process import State
-from labrys.control.environments.supervisor import _next_life
+from labrys.control.environments.supervisor import next_life
 from labrys.control.errors import ClusterError, LabrysError
 from labrys.control.nemesis.cluster.members import (
     CHANGE_TIMEOUT_S,
@@ -110,18 +110,18 @@ class Corrupt(Corruption):
         return super().not_in_all(system)
 
     def _files(self) -> Mapping[str, int]:
-        return {name: FILES[name] for name in self._options.files}
+        return {name: FILES[name] for name in self.options.files}
 
     def settle(self, plan: Mapping[str, Any]) -> Planned:
         """Look up the leader if it is the target, and leave out nodes that the cluster needs.
 
         Nodes that earlier faults damaged may recover only now, after the quiet time.
         """
-        if not self._options.beyond:
+        if not self.options.beyond:
             self.undo()
         planned = super().settle(plan)
         settled = {**planned.plan, "forgets": True}
-        if self._options.beyond:
+        if self.options.beyond:
             return Planned(planned.targets, settled)
         damaged = self._damaged_nodes()
         more = self._tolerated() - len(damaged)
@@ -165,7 +165,7 @@ class Corrupt(Corruption):
             return Outcome(bit=False)
         if plan["damage"] == LOSE:
             return self._lose(targets)
-        if plan["damage"] == TRUNCATE and not self._options.beyond:
+        if plan["damage"] == TRUNCATE and not self.options.beyond:
             files = self.system.data_files(targets[0]).get(plan["file"])
             if files is not None and not files.end_is_checked:
                 return self._truncate_outside(planned)
@@ -246,7 +246,7 @@ class Corrupt(Corruption):
             facts = self._change_file(node, patterns, plan, within)
             if facts is not None:
                 break
-        life = _next_life(self.env, self.system.process_name, node)
+        life = next_life(self.env, self.system.process_name, node)
         started = self._start(node)
         return None if facts is None else facts | started | {"life": life}
 
@@ -272,7 +272,7 @@ class Corrupt(Corruption):
             if files is not wanted and (plan["damage"] != TRUNCATE or files.end_is_checked)
         ]
         return [
-            (files.patterns, 1.0 if files.end_is_checked or self._options.beyond else MIDDLE)
+            (files.patterns, 1.0 if files.end_is_checked or self.options.beyond else MIDDLE)
             for files in (*filter(None, [wanted]), *others)
         ]
 

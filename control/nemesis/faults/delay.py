@@ -48,11 +48,11 @@ class Delay(EventFault, AimedRuleFault):
     options_type = DelayOptions
     healed_word = "receives without delay"
     _net_kind = net.Delay.kind
-    _options: DelayOptions
+    options: DelayOptions
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the target and the delay."""
-        options = self._options
+        options = self.options
         order = "reorder" if options.reorder else "keep"
         delay_ms = random.Random(f"{seed}/delay/{turn}").choice(options.delay_ms)
         more = {"delay_ms": delay_ms, "jitter_ms": round(delay_ms * options.jitter, 3)}

@@ -79,11 +79,11 @@ class Disk(EventFault):
     cure_word = "ending the disk fault and restarting databases that exited"
     options_type = DiskOptions
     choices = "modes"
-    _is_one_per_node = True
+    is_one_per_node = True
     needs: ClassVar[frozenset[str]] = frozenset({layer.NEED})
     system_capability = KeepsData
     system: DataSystem
-    _options: DiskOptions
+    options: DiskOptions
 
     def __init__(self, env: Environment, system: DataSystem, options: DiskOptions) -> None:
         super().__init__(env, system, options)
@@ -97,18 +97,18 @@ class Disk(EventFault):
         return layer.obstacle(environment)
 
     @classmethod
-    def _out_of_reach(cls, system: type) -> Mapping[str, str]:
+    def out_of_reach(cls, system: type) -> Mapping[str, str]:
         return without_data(system)
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the target and the disk fault."""
         rng = random.Random(f"{seed}/disk/{turn}")
-        mode = deal([(mode,) for mode in self._options.modes], turn, f"{seed}/mode")
+        mode = deal([(mode,) for mode in self.options.modes], turn, f"{seed}/mode")
         more: dict[str, Any] = {"mode": mode}
         if mode == fuse.ERROR:
-            more["operation"] = rng.choice(self._options.operations)
+            more["operation"] = rng.choice(self.options.operations)
         elif mode == fuse.SLOW:
-            more["slow_ms"] = rng.choice(self._options.slow_ms)
+            more["slow_ms"] = rng.choice(self.options.slow_ms)
         elif mode == fuse.FULL:
             more["room_bytes"] = rng.randrange(_ROOM_BYTES)
         return {**super().plan(turn, seed), **more}

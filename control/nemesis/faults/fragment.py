@@ -27,7 +27,7 @@ class Fragment(AimedRuleFault):
     """Makes reads and non-blocking writes short on the targets' TCP connections. No data is
     lost."""
 
-    kind = _net_kind = net._Fragment.kind
+    kind = _net_kind = net.Fragment.kind
     start_f = "start-fragmenting"
     stop_f = "stop-fragmenting"
     mechanism = "delivering data in pieces, through a small send buffer"
@@ -36,20 +36,20 @@ class Fragment(AimedRuleFault):
     options_type = FragmentOptions
     nodes_min = 1
     healed_word = "transfers whole packets"
-    _options: FragmentOptions
+    options: FragmentOptions
 
     @classmethod
-    def _is_survived_by(cls, system: type) -> bool:
+    def is_survived_by(cls, system: type) -> bool:
         """Every system promises that, because TCP never preserves the boundaries of writes."""
         return True
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the targets, and whether clients are affected."""
-        return super().plan(turn, seed) | {"to_clients": self._options.to_clients}
+        return super().plan(turn, seed) | {"to_clients": self.options.to_clients}
 
     def hurt_word(self, plan: Mapping[str, Any]) -> str:
         """See `AimedRuleFault`."""
         return "transfers data in pieces"
 
     def _rule(self, node: str, plan: Mapping[str, Any]) -> net.Rule:
-        return net._Fragment(plan["to_clients"])
+        return net.Fragment(plan["to_clients"])

@@ -32,8 +32,8 @@ class Kill(CrashFault):
     options_type: ClassVar[type[EventOptions]] = _KillOptions
 
     @property
-    def _in_first_start(self) -> bool:
-        return isinstance(self._options, _KillOptions) and self._options.first_start
+    def in_first_start(self) -> bool:
+        return isinstance(self.options, _KillOptions) and self.options.first_start
 
     def hurt(self, node: str) -> None:
         """Kill the process and wait until it is gone."""

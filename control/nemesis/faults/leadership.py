@@ -72,7 +72,7 @@ class Leadership(FaultPackage):
             bit=before is not None,
         )
 
-    def _acts_on(self, planned: Planned) -> tuple[()]:
+    def acts_on(self, planned: Planned) -> tuple[()]:
         return ()
 
     def undo(self) -> Outcome:

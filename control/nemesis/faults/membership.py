@@ -85,7 +85,7 @@ class Membership(FaultPackage):
     choices = "modes"
     system_capability = ChangesMembers
     system: MemberSystem
-    _options: MembershipOptions
+    options: MembershipOptions
 
     def __init__(self, env: Environment, system: MemberSystem, options: MembershipOptions) -> None:
         super().__init__(env, system, options)
@@ -97,18 +97,18 @@ class Membership(FaultPackage):
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the mode and the candidates."""
-        mode = deal([(each,) for each in self._options.modes], turn, seed)
+        mode = deal([(each,) for each in self.options.modes], turn, seed)
         rng = random.Random(f"{seed}/{turn}")
         nodes = self.env.nodes
         match mode:
             case "shrink":
                 return {"mode": mode, "order": rng.sample(nodes, len(nodes))}
             case "leader":
-                return {"mode": mode, "times": self._options.times}
+                return {"mode": mode, "times": self.options.times}
             case "replace":
                 target = rng.choice(("one", "leader"))
             case _:
-                target = deal([(each,) for each in self._options.targets], turn, f"{seed}/whom")
+                target = deal([(each,) for each in self.options.targets], turn, f"{seed}/whom")
         return {"mode": mode, **targets.choose(target, nodes, rng)}
 
     def settle(self, plan: Mapping[str, Any]) -> Planned:

@@ -33,9 +33,9 @@ class _MessageFault(AimedRuleFault):
     options_type = MessageOptions
     cure_word = "removing the rule"
     healed_word = "receives as sent"
-    _rule_type: ClassVar[type[net._Double | net._Shuffle]]
+    _rule_type: ClassVar[type[net.Double | net.Shuffle]]
     _how: ClassVar[str]
-    _options: MessageOptions
+    options: MessageOptions
 
     @classmethod
     def refusal(cls, system: type, given: Mapping[str, Any]) -> str | None:
@@ -48,7 +48,7 @@ class _MessageFault(AimedRuleFault):
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the target, the percentage and the time."""
-        rng, options = random.Random(f"{seed}/how/{turn}"), self._options
+        rng, options = random.Random(f"{seed}/how/{turn}"), self.options
         how = {"percent": rng.choice(options.percent), "within_ms": rng.choice(options.within_ms)}
         return super().plan(turn, seed) | how
 
@@ -64,22 +64,22 @@ class _MessageFault(AimedRuleFault):
 class Duplicate(_MessageFault):
     """Delivers some messages a second time."""
 
-    kind = _net_kind = net._Double.kind
+    kind = _net_kind = net.Double.kind
     start_f = "start-duplicating"
     stop_f = "stop-duplicating"
     mechanism = "the router delivers a copy"
     evidence = "messages delivered twice"
-    _rule_type = net._Double
+    _rule_type = net.Double
     _how = "again,"
 
 
 class Reorder(_MessageFault):
     """Holds some messages back, so that later ones overtake them."""
 
-    kind = _net_kind = net._Shuffle.kind
+    kind = _net_kind = net.Shuffle.kind
     start_f = "start-reordering"
     stop_f = "stop-reordering"
     mechanism = "the router holds messages back"
     evidence = "messages delivered out of order"
-    _rule_type = net._Shuffle
+    _rule_type = net.Shuffle
     _how = "out of order,"

@@ -16,7 +16,7 @@ from labrys.checkers.logs.marks import OOM
 from labrys.control.environments import process
 from labrys.control.environments.base import Environment, MemoryLimited, on_nodes
 from labrys.control.environments.process import State
-from labrys.control.environments.supervisor import _note_fault
+from labrys.control.environments.supervisor import note_fault
 from labrys.control.errors import ClusterError, MachineError, UsageError
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
 from labrys.control.nemesis.disks import layer
@@ -61,7 +61,7 @@ class Oom(AimedFault):
     evidence = "processes killed by the kernel"
     cure_word = "removing the limit, starting the database"
     needs_process = True
-    _is_one_per_node = True
+    is_one_per_node = True
     options_type = OomOptions
     _drawn_option = "room_mib"
     capability = MemoryLimited
@@ -118,7 +118,7 @@ class Oom(AimedFault):
     def _fill(self, node: str, room_mib: float) -> str:
         """Use up the memory of one node; wait for the kill and return the database's state."""
         name = self.system.process_name
-        _note_fault(self.env, name, node, OOM, is_in_force=True)
+        note_fault(self.env, name, node, OOM, is_in_force=True)
         if self.system.state(node) is not State.DEAD:
             mib_max = str(round(room_mib) + _HOG_MORE_MIB)
             self._hog.start(node, process.pid_file(self.env, node, name), mib_max)
@@ -139,7 +139,7 @@ class Oom(AimedFault):
         facts = self._hog.stop(node)
         before = self._killed.pop(node, None)
         if before is not None:
-            _note_fault(self.env, self.system.process_name, node, OOM, is_in_force=False)
+            note_fault(self.env, self.system.process_name, node, OOM, is_in_force=False)
         return {} if before is None else {**facts, "oom_kills": killed - before}
 
     def _limit(self, node: str, room_bytes: int | None) -> int:

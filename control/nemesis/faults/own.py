@@ -11,7 +11,7 @@ from labrys.control.clients.worker import not_json
 from labrys.control.environments.backends import backend_of
 from labrys.control.environments.base import Environment
 from labrys.control.environments.process import State
-from labrys.control.environments.supervisor import _note_fault, supervisor_of
+from labrys.control.environments.supervisor import note_fault, supervisor_of
 from labrys.control.errors import ClusterError, UsageError
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
 from labrys.control.nemesis.events.background import BACKGROUND
@@ -63,7 +63,7 @@ class OwnFault(AimedFault):
 
     def __init__(self, env: Environment, system: ProcessSystem, options: AimedOptions) -> None:
         super().__init__(env, system, options)
-        self._every_writes = options.every_writes if isinstance(options, _OwnOptions) else None
+        self.every_writes = options.every_writes if isinstance(options, _OwnOptions) else None
         self._fault = self._caller(system)
         self._applied: set[str] = set()
         self._targets: tuple[str, ...] = ()
@@ -122,7 +122,7 @@ class OwnFault(AimedFault):
         """Let the record of an exit name this fault, unless it leaves the process running."""
         if not (is_in_force and self._spares.get(node)):
             mark = f"{OWN_FAULT}:{self.kind}"
-            _note_fault(self.env, self.system.process_name, node, mark, is_in_force=is_in_force)
+            note_fault(self.env, self.system.process_name, node, mark, is_in_force=is_in_force)
 
     def _watch_script(self, node: str) -> None:
         """Note whether the process that has met a script is still running a while later."""

@@ -16,7 +16,7 @@ from labrys.control.nemesis.network import grudge as grudges
 from labrys.control.nemesis.network import net, sides
 from labrys.control.nemesis.network.grudge import Grudge
 from labrys.control.nemesis.network.rule_fault import RuleFault
-from labrys.control.nemesis.package import Options, Outcome, Planned, _leading_roles, deal, only
+from labrys.control.nemesis.package import Options, Outcome, Planned, deal, leading_roles, only
 from labrys.control.nemesis.targets import nodes as targets
 from labrys.control.nemesis.targets import target_words
 from labrys.control.nemesis.targets.target_words import BETWEEN, roles_of, split
@@ -52,7 +52,7 @@ GROUPS: Final = (
 
 SHAPES: Final = tuple(shape for group in GROUPS for shape in group)
 
-_ISOLATE_LEADER: Final = "isolate-leader"
+ISOLATE_LEADER: Final = "isolate-leader"
 _ISOLATED_BY_TURN: Final = 2
 """The leader is isolated in this turn at the latest, counted from 0. Fault plans and stored runs
 depend on this order."""
@@ -113,16 +113,16 @@ class Partition(WaitingFault, RuleFault):
 
     def __init__(self, env: Environment, system: System, options: PartitionOptions) -> None:
         super().__init__(env, system, options)
-        groups = _groups_of(options.shapes, env.nodes, _leading_roles(type(system)))
+        groups = _groups_of(options.shapes, env.nodes, leading_roles(type(system)))
         words = {word for group in groups for word in group}
-        spared = self._spared(type(system))
+        spared = self.spared(type(system))
         words = {
             word
             for word in words
             if (word in options.shapes and word not in SHAPES)
             or spared.isdisjoint(map(target_words.role_in, word.split(BETWEEN)))
         } or words
-        of_leader = {word for word in words if self._names_leader({"shapes": [word]})}
+        of_leader = {word for word in words if self.names_leader({"shapes": [word]})}
         self._groups = only(groups, words if self.knows_leaders else words - of_leader)
         self._has_default_shapes = options.shapes is SHAPES
         """False if the test names its shapes, even if it names all of them."""
@@ -136,7 +136,7 @@ class Partition(WaitingFault, RuleFault):
         word = self._shape_of(turn, seed, _ISOLATED_BY_TURN)
         return self._cut(word, turn, seed) | self._draw_event(turn, seed)
 
-    def _scheduled_plan(self, turn: int, seed: str) -> dict[str, Any]:
+    def scheduled_plan(self, turn: int, seed: str) -> dict[str, Any]:
         plan = self.plan(turn, seed)
         word = self._shape_of(turn, seed, _BY_DEFAULT_TURN)
         if not self._has_default_shapes or word == self._shape_of(turn, seed, _ISOLATED_BY_TURN):
@@ -164,7 +164,7 @@ class Partition(WaitingFault, RuleFault):
         words = [deal(self._groups, each, seed) for each in range(len(self._groups))]
         if turn >= len(words):
             return deal(self._groups, turn, seed)
-        first = next((n for n, word in enumerate(words) if split(word)[1] == _ISOLATE_LEADER), 0)
+        first = next((n for n, word in enumerate(words) if split(word)[1] == ISOLATE_LEADER), 0)
         if first > isolated_by_turn:
             words.insert(isolated_by_turn, words.pop(first))
         return words[turn]
@@ -213,7 +213,7 @@ class Partition(WaitingFault, RuleFault):
         rules = {node: net.Drop(self._drops.get(node, frozenset())) for node in nodes}
         return self._each(rules, lambda node: self._net.impair(node, rules[node]))[1]
 
-    def _acts_on(self, planned: Planned) -> Collection[str]:
+    def acts_on(self, planned: Planned) -> Collection[str]:
         return _joined([planned]).keys()
 
     def set_up(self) -> None:

@@ -48,7 +48,7 @@ class Pause(EventFault, ProcessFault):
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """See `EventFault`."""
-        is_of_thread = isinstance(self._options, _PauseOptions) and self._options.thread
+        is_of_thread = isinstance(self.options, _PauseOptions) and self.options.thread
         return super().plan(turn, seed) | ({"thread": True} if is_of_thread else {})
 
     def apply(self, planned: Planned) -> Outcome:

@@ -16,7 +16,7 @@ from labrys.checkers.run.facts.losses import FileLoss, PowerLoss
 from labrys.control.base.choices import check_choice
 from labrys.control.environments.base import Environment, on_nodes
 from labrys.control.environments.process import State
-from labrys.control.environments.supervisor import _next_life
+from labrys.control.environments.supervisor import next_life
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.disks import layer, volume
 from labrys.control.nemesis.disks import losses as _losses
@@ -84,7 +84,7 @@ class Power(CrashFault):
     default_names: ClassVar[str] = volume.JOURNAL
 
     @classmethod
-    def _out_of_reach(cls, system: type) -> Mapping[str, str]:
+    def out_of_reach(cls, system: type) -> Mapping[str, str]:
         return {role: f"{lack}; use kill" for role, lack in without_data(system).items()}
 
     def __init__(self, env: Environment, system: DataSystem, options: PowerOptions) -> None:
@@ -145,9 +145,9 @@ class Power(CrashFault):
 
     def _loss(self, node: str, files: Mapping[str, Any]) -> PowerLoss:
         """Return what the disk of a dead node has listed; see `_losses.listed`."""
-        home, root = self.env.home(node), self._layer._root(node)
+        home, root = self.env.home(node), self._layer.root(node)
         first = [_losses.seen_from(home, loss, root) for loss in files["first"]]
-        life = _next_life(self.env, self.system.process_name, node) - 1
+        life = next_life(self.env, self.system.process_name, node) - 1
         return PowerLoss(0, node, life, msgspec.convert(first, tuple[FileLoss, ...]), files["more"])
 
     def hurt(self, node: str) -> None:

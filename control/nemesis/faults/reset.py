@@ -21,7 +21,7 @@ class Reset(NetFault, EventFault):
     evidence = "the connections that ss aborted"
     cure_word = "nothing: peers reconnect"
     _net_kind = "reset"
-    _needs_undo = False
+    needs_undo = False
 
     def apply(self, planned: Planned) -> Outcome:
         """Abort the connections of the targets; the evidence is their number."""

@@ -44,28 +44,28 @@ class Restart(Kill):
     evidence = "state and exit code of the process"
     options_type = RestartOptions
     _mix = (TIME, REQUEST, REQUEST)
-    _within_s = 3600.0
+    within_s = 3600.0
     """Each node has its own limits, and a compose file can make them long."""
     system: ProcessSystem
-    _options: RestartOptions
+    options: RestartOptions
     _stop_began_s: float | None = None
     """When the nodes that are stopping now were asked to."""
 
     @classmethod
-    def _is_survived_by(cls, system: type) -> bool:
+    def is_survived_by(cls, system: type) -> bool:
         """A program that may be killed at any moment may also be asked to stop."""
         kinds = getattr(system, "survives_faults", None)
         return kinds is None or cls.kind in kinds or Kill.kind in kinds
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the targets, the event and the mode."""
-        mode = deal([(mode,) for mode in self._options.modes], turn, f"{seed}/mode")
+        mode = deal([(mode,) for mode in self.options.modes], turn, f"{seed}/mode")
         return super().plan(turn, seed) | {"mode": mode}
 
     @contextmanager
-    def _at_event(self, planned: Planned) -> Iterator[dict[str, Any]]:
+    def at_event(self, planned: Planned) -> Iterator[dict[str, Any]]:
         """Let the program continue after the event, because it has to handle the signal."""
-        with super()._at_event(planned) as at:
+        with super().at_event(planned) as at:
             pass
         yield at
 
@@ -107,7 +107,7 @@ class Restart(Kill):
         system.resume(node)  # As Docker does; a paused process could not handle the signal.
         its_class = classes_of(type(system)).get(role_of(node), type(system))
         if cast(Any, its_class).stop is ProcessSystem.stop:
-            code = supervisor_of(self.env, system.process_name)._stop(node)
+            code = supervisor_of(self.env, system.process_name).stop(node)
         else:  # The system's file has its own way to stop the program.
             system.stop(node)
             system.kill(node)

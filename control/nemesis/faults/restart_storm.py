@@ -49,7 +49,7 @@ class RestartStorm(AimedFault):
     cure_word = "starting the database"
     options_type = StormOptions
     _drawn_option = "up_ms"
-    _is_one_per_node = True
+    is_one_per_node = True
 
     def __init__(self, env: Environment, system: System, options: StormOptions) -> None:
         super().__init__(env, system, options)

@@ -21,7 +21,7 @@ class SilenceOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_o
 class Silence(AimedRuleFault):
     """Drops all packets of one connection between a target and a peer, for the rest of the run."""
 
-    kind = _net_kind = net._Silence.kind
+    kind = _net_kind = net.Silence.kind
     start_f = "silence"
     stop_f = "stay-silent"
     mechanism = "iptables DROP of one connection (chain LABRYS-SILENCE)"
@@ -29,7 +29,7 @@ class Silence(AimedRuleFault):
     cure_word = "nothing: the program has to connect again"
     options_type = SilenceOptions
     healed_word = "can open new connections"
-    _is_one_per_node = False
+    is_one_per_node = False
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the targets, and the seed that chooses their connections."""
@@ -44,4 +44,4 @@ class Silence(AimedRuleFault):
         return bool(facts["connections"])
 
     def _rule(self, node: str, plan: Mapping[str, Any]) -> net.Rule:
-        return net._Silence(f"{plan['seed']}/{node}")
+        return net.Silence(f"{plan['seed']}/{node}")

@@ -47,7 +47,7 @@ class SlowCpu(AimedFault):
     evidence = "how often the database had to wait for CPU"
     cure_word = "removing the quota, stopping the helper"
     needs_process = True
-    _is_one_per_node = True
+    is_one_per_node = True
     options_type = SlowCpuOptions
     _drawn_option = "share"
 

@@ -46,11 +46,11 @@ class Upgrade(AimedFault):
     options_type = UpgradeOptions
     choices = "to"
     needs_process = True
-    _is_one_per_node = True
-    _within_s = 3600.0
+    is_one_per_node = True
+    within_s = 3600.0
     """Each node has its own limits."""
     system: ProcessSystem
-    _options: UpgradeOptions
+    options: UpgradeOptions
 
     @classmethod
     def refusal(cls, system: type[ProcessSystem], given: Mapping[str, Any]) -> str | None:
@@ -72,7 +72,7 @@ class Upgrade(AimedFault):
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the targets and the version."""
-        to = random.Random(f"{seed}/to/{turn}").choice(self._options.to or ("",))
+        to = random.Random(f"{seed}/to/{turn}").choice(self.options.to or ("",))
         return {"to": to, **super().plan(turn, seed)}
 
     def apply(self, planned: Planned) -> Outcome:
@@ -81,7 +81,7 @@ class Upgrade(AimedFault):
 
     def undo(self) -> Outcome:
         """Bring all nodes back to the version of the test, unless they are to stay."""
-        if not self._options.back:
+        if not self.options.back:
             return Outcome()
         nodes = [node for node in self.system.other_versions if node not in self._left_alone]
         outcome = self._change(nodes, None)

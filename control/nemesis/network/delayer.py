@@ -45,7 +45,7 @@ _MAXLEN = 65_000
 _BUFFER_S = 1.0
 
 
-class _Queue:
+class Queue:
     """One queue of this network namespace."""
 
     def __init__(
@@ -128,7 +128,7 @@ class Delayer:
 
         Raises OSError if the kernel has no such queue, or another process uses it.
         """
-        self._queue = _Queue(queue, _COPY_BYTES if bits_s else 0, splits=bool(bits_s))
+        self._queue = Queue(queue, _COPY_BYTES if bits_s else 0, splits=bool(bits_s))
         self._delay_s, self._jitter_s, self._reorder = delay_s, jitter_s, reorder
         self._bits_s = bits_s
         self._rng = random.Random(seed)

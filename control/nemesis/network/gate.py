@@ -36,7 +36,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from labrys.control.nemesis.disks.gate_link import ADDRESS
-from labrys.control.nemesis.network.delayer import _Queue
+from labrys.control.nemesis.network.delayer import Queue
 
 _HEADERS_BYTES = 80
 _KEPT_MAX = 2000
@@ -64,7 +64,7 @@ class _Link:
 class Gate:
     """The packets and file operations of one node. It does one thing at a time."""
 
-    def __init__(self, queue: _Queue) -> None:
+    def __init__(self, queue: Queue) -> None:
         self._queue = queue
         self._links: defaultdict[str, _Link] = defaultdict(_Link)
         self._undecided: set[int] = set()
@@ -239,7 +239,7 @@ def main(queue: str) -> None:
         disks.bind(ADDRESS)
         disks.listen()
         try:
-            Gate(_Queue(int(queue), _HEADERS_BYTES, is_strict=True)).serve(disks)
+            Gate(Queue(int(queue), _HEADERS_BYTES, is_strict=True)).serve(disks)
         except OSError as error:
             if error.errno != errno.ENOBUFS:
                 raise

@@ -17,10 +17,10 @@ from typing import Any, Final, Protocol, cast
 from labrys.checkers.fault import FaultStage
 from labrys.control.base.own_errors.watch import report
 from labrys.control.environments.base import Environment, on_nodes, rule_addresses
-from labrys.control.environments.shell import Link, _Linking
+from labrys.control.environments.shell import Link, Linking
 from labrys.control.errors import ClusterError, MachineError
 from labrys.control.nemesis.disks import gate_link
-from labrys.control.nemesis.ledger import _GATES, Ledger
+from labrys.control.nemesis.ledger import GATES, Ledger
 from labrys.control.nemesis.network import delayer
 from labrys.control.nemesis.network import gate as _gate
 from labrys.control.nemesis.network.chain import Chain
@@ -78,14 +78,14 @@ class Gates(IptablesNet):
         """Lead all packets between the nodes through the gates. Raises MachineError."""
         nodes, number = self._env.nodes, ledger.new_id()
         plan = {"mechanism": _MECHANISM, "chain": self._chain.name}
-        ledger.record(number, FaultStage.PLANNED, _GATES, targets=nodes, plan=plan)
+        ledger.record(number, FaultStage.PLANNED, GATES, targets=nodes, plan=plan)
         self._entry, self._listener = (ledger, number), listener
         rule = f"-j NFQUEUE --queue-num {_QUEUE} --queue-bypass"
         try:
             on_nodes(nodes, lambda n: self._chain.set(n, {n: rule}, only_to={*nodes} - {n}))
         except ClusterError as error:
             raise MachineError(f"{error}. {_NEEDS}") from error
-        ledger.record(number, FaultStage.APPLIED, _GATES)
+        ledger.record(number, FaultStage.APPLIED, GATES)
 
     def end(self) -> None:
         """Let all packets pass, and end the gates. Idempotent; raises ClusterError."""
@@ -104,8 +104,8 @@ class Gates(IptablesNet):
             ledger, number = entry
             has_worked = any(facts["packets"] for facts in self._measured.values())
             evidence = {"observed": self._measured, "bit": has_worked, "error": self.failure}
-            ledger.record(number, FaultStage.EVIDENCE, _GATES, **cast(Any, evidence))
-            ledger.record(number, FaultStage.UNDONE, _GATES)
+            ledger.record(number, FaultStage.EVIDENCE, GATES, **cast(Any, evidence))
+            ledger.record(number, FaultStage.UNDONE, GATES)
 
     def tell(self, nodes: Iterable[str], *order: object) -> None:
         """Send an order; see `_gate.Gate`. A gate carries out its orders in turn."""
@@ -182,7 +182,7 @@ class Gates(IptablesNet):
         sources = {each.__name__: Path(str(each.__file__)) for each in (_gate, gate_link, delayer)}
         env.upload(node, {f"{n.replace('.', '/')}.py": f.read_bytes() for n, f in sources.items()})
         python = ["env", f"PYTHONPATH={env.home(node)}", env.python(node), "-S"]
-        link = cast(_Linking, env)._link_to(node, [*python, "-m", _gate.__name__, str(_QUEUE)])
+        link = cast(Linking, env).link_to(node, [*python, "-m", _gate.__name__, str(_QUEUE)])
         try:
             link.line(time.monotonic() + _ANSWERS_WITHIN_S)
         except (OSError, EOFError) as error:

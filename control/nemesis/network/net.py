@@ -72,7 +72,7 @@ class Mute(Struct, frozen=True):
     """The peers that get no data, instead of the clients."""
 
 
-class _Cut(Mute, frozen=True):
+class Cut(Mute, frozen=True):
     """Only in the simulation: those responses end in the middle, and so do their connections.
 
     Counts as `Drop`, with one packet for each response.
@@ -81,7 +81,7 @@ class _Cut(Mute, frozen=True):
     seed: str = ""
 
 
-class _Double(Struct, frozen=True):
+class Double(Struct, frozen=True):
     """Only for whole messages: some arrive again, later. Counts the copies as `packets`."""
 
     kind: ClassVar[str] = "duplicate"
@@ -89,7 +89,7 @@ class _Double(Struct, frozen=True):
     within_ms: float
 
 
-class _Shuffle(Struct, frozen=True):
+class Shuffle(Struct, frozen=True):
     """Only for whole messages: some are held back. Counts those that overtake one as `packets`."""
 
     kind: ClassVar[str] = "reorder"
@@ -97,7 +97,7 @@ class _Shuffle(Struct, frozen=True):
     within_ms: float
 
 
-class _Fragment(Struct, frozen=True):
+class Fragment(Struct, frozen=True):
     """Only in the simulation: data to and from the node, clients included, travels in pieces.
 
     Counts the `packets` that were split.
@@ -107,7 +107,7 @@ class _Fragment(Struct, frozen=True):
     to_clients: bool = True
 
 
-class _Silence(Struct, frozen=True):
+class Silence(Struct, frozen=True):
     """One connection to a peer loses all its packets, in both directions, even after `clear`.
 
     Counts `connections`, by peer.
@@ -117,7 +117,7 @@ class _Silence(Struct, frozen=True):
     seed: str
 
 
-Rule = Drop | Lose | Delay | Limit | Flap | Mute | _Double | _Shuffle | _Fragment | _Silence
+Rule = Drop | Lose | Delay | Limit | Flap | Mute | Double | Shuffle | Fragment | Silence
 
 
 @runtime_checkable

@@ -67,7 +67,7 @@ class RuleFault(NetFault):
 class AimedRuleFault(RuleFault, AimedFault):
     """Gives each of its targets a rule."""
 
-    _is_one_per_node: ClassVar[bool] = True
+    is_one_per_node: ClassVar[bool] = True
 
     def apply(self, planned: Planned) -> Outcome:
         """Put the rule in force on the targets."""

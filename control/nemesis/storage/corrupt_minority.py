@@ -17,7 +17,7 @@ from typing import Any, Final
 
 from labrys.control.environments.base import check, on_nodes
 from labrys.control.environments.process import State
-from labrys.control.environments.supervisor import _next_life
+from labrys.control.environments.supervisor import next_life
 from labrys.control.nemesis.events.polling import poll_state
 from labrys.control.nemesis.network.grudge import majority
 from labrys.control.nemesis.package import KEPT_DOWN, Outcome, Planned, each
@@ -43,14 +43,14 @@ class CorruptMinority(Corruption):
     system: DataSystem
 
     def _files(self) -> Mapping[str, int]:
-        named = [name for name in self._options.files if name not in FILES]
+        named = [name for name in self.options.files if name not in FILES]
         return dict.fromkeys(named or [_ALL], 1)
 
     def settle(self, plan: Mapping[str, Any]) -> Planned:
         """Look up the leader if it is the target, and keep to a minority of the nodes."""
         planned = super().settle(plan)
         planned = Planned(planned.targets, {**planned.plan, "forgets": True})
-        if self._options.beyond:
+        if self.options.beyond:
             return planned
         nodes, damaged = self.env.nodes, self.system.damaged
         more = len(nodes) - majority(len(nodes)) - len(damaged)
@@ -75,7 +75,7 @@ class CorruptMinority(Corruption):
             if facts is not None:
                 self.system.damaged.add(node)
                 facts["is_noticeable"] = plan["damage"] == FLIP
-                facts["life"] = _next_life(self.env, self.system.process_name, node)
+                facts["life"] = next_life(self.env, self.system.process_name, node)
             self.start(node)
             return facts
 

@@ -18,7 +18,7 @@ def role_for(package: type[FaultPackage], system: type) -> str | None:
     if not classes or package.kind not in _KINDS:
         return None
     supporting = [role for role, its in classes.items() if _supports(its, package)]
-    spared = package._spared(system)
+    spared = package.spared(system)
     return next(iter([role for role in supporting if role not in spared] or supporting or classes))
 
 

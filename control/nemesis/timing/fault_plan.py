@@ -17,7 +17,7 @@ from labrys.control.nemesis.events import events
 from labrys.control.nemesis.events.background import BACKGROUND
 from labrys.control.nemesis.events.waiting import WaitingFault
 from labrys.control.nemesis.faults.age import UNTIL_TIMER
-from labrys.control.nemesis.faults.answers import _CUT, _FIELDS_OF_CUT, Answers, _asks_for_cut
+from labrys.control.nemesis.faults.answers import CUT, FIELDS_OF_CUT, Answers, asks_for_cut
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.targets.nodes import WITH_LEADER, WITHOUT_LEADER
 from labrys.control.nemesis.targets.target_words import roles_of
@@ -29,7 +29,7 @@ SECONDS_MAX: Final = 1e6
 _MOMENT_S: Final = 1e-6
 DRAWS: Final = 60
 """This many drawn plans contain every form that a plan of one kind can have."""
-_LANE: Final = "lane"
+LANE: Final = "lane"
 """In the ops that begin and end a fault: tells it from others of its kind that overlap it."""
 _OF_DISKS: Final = ("expire_s", "names", "lie", "writeback_ms")
 """The options of `power` that set up the disks for the whole run."""
@@ -101,15 +101,15 @@ def _of_event(fault: PlannedFault) -> dict[str, Any]:
     return (fault.plan or {}) if fault.kind in events.WAITING_KINDS else {}
 
 
-def _options_of(faults: Sequence[PlannedFault]) -> dict[str, dict[str, Any]]:
+def options_of(faults: Sequence[PlannedFault]) -> dict[str, dict[str, Any]]:
     """Return the kinds of a list, each with the events that its faults ask for."""
     options: dict[str, dict[str, Any]] = {fault.kind: {} for fault in faults}
     for fault in faults:
         # The set-up comes before any fault, so one fault that asks for this decides for all.
         if as_boolean((fault.plan or fault.options).get("flush_set_up")) is False:
             options[fault.kind]["flush_set_up"] = False
-        if fault.kind == Answers.kind and _asks_for_cut(fault.plan or fault.options):
-            options[fault.kind]["modes"] = [_CUT]
+        if fault.kind == Answers.kind and asks_for_cut(fault.plan or fault.options):
+            options[fault.kind]["modes"] = [CUT]
         given = (fault.plan or fault.options) if fault.kind == "power" else {}
         options[fault.kind] |= {name: given[name] for name in _OF_DISKS if name in given}
         plan = _of_event(fault)
@@ -151,11 +151,11 @@ def faults_of(
         ends = (
             later.time
             for later in invocations[place + 1 :]
-            if kind in (starts.get(later.f), stops.get(later.f)) and _lane_of(later) == _lane_of(op)
+            if kind in (starts.get(later.f), stops.get(later.f)) and lane_of(later) == lane_of(op)
         )
         hold_ns = next(ends, end_ns) - op.time
         at_s, hold_s = round((op.time - main_ns) / 1e9, 9), round(max(hold_ns, 1000) / 1e9, 9)
-        plan = {name: value for name, value in (op.value or {}).items() if name != _LANE}
+        plan = {name: value for name, value in (op.value or {}).items() if name != LANE}
         fault = PlannedFault(at_s=at_s, hold_s=hold_s, kind=kind, plan=plan)
         found.append(
             msgspec.structs.replace(fault, at_s=0)
@@ -165,8 +165,8 @@ def faults_of(
     return found
 
 
-def _lane_of(op: Op) -> int:
-    return op.value.get(_LANE, 0) if isinstance(op.value, dict) else 0
+def lane_of(op: Op) -> int:
+    return op.value.get(LANE, 0) if isinstance(op.value, dict) else 0
 
 
 def _lanes(faults: Sequence[PlannedFault]) -> dict[int, int]:
@@ -180,7 +180,7 @@ def _lanes(faults: Sequence[PlannedFault]) -> dict[int, int]:
     return lanes
 
 
-def _at_their_places(
+def at_their_places(
     faults: Sequence[PlannedFault], ledger: Iterable[FaultEvent]
 ) -> list[PlannedFault]:
     """Return all faults of a run, so that each falls where it fell, also if others are left out.
@@ -251,7 +251,7 @@ def play(faults: Sequence[PlannedFault], plans: Sequence[FaultPackage], seed: st
             _check_plan(turn + 1, fault.kind, plan, package)
         if events.is_in_first_start(fault.plan):
             continue
-        lane = {_LANE: lanes[turn]} if lanes[turn] else {}
+        lane = {LANE: lanes[turn]} if lanes[turn] else {}
         steps += [
             (fault.at_s, 1, template(package.start_f, plan | lane)),
             (fault.until_s, 0, template(package.stop_f, lane or None)),
@@ -273,15 +273,15 @@ def _check_plan(number: int, kind: str, plan: Mapping[str, Any], package: FaultP
     fields, forms = plan.keys() - {*of_event, *_OPTIONAL}, [one.keys() - _OPTIONAL for one in drawn]
     if plan.get("targets") in (WITH_LEADER, WITHOUT_LEADER):  # these are not drawn by default
         forms = [form - {"fallback"} | {"order"} for form in forms if "fallback" in form]
-    if isinstance(package, Answers) and _asks_for_cut(plan):
-        forms = [form | _FIELDS_OF_CUT for form in forms]
+    if isinstance(package, Answers) and asks_for_cut(plan):
+        forms = [form | FIELDS_OF_CUT for form in forms]
     if fields not in forms:
         example = msgspec.json.encode(drawn[0]).decode()
         raise UsageError(f"{where}: this is not a valid plan for {kind}; for example: {example}")
-    _check_names(number, kind, plan, package.env.nodes)
+    check_names(number, kind, plan, package.env.nodes)
 
 
-def _check_names(number: int, kind: str, plan: Mapping[str, Any], nodes: Sequence[str]) -> None:
+def check_names(number: int, kind: str, plan: Mapping[str, Any], nodes: Sequence[str]) -> None:
     """Raise UsageError if a plan names a node or a role that the test does not have."""
     where = f"fault_plan: fault {number} ({kind})"
     if "role" in plan:

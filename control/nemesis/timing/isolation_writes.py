@@ -7,7 +7,7 @@ begin with a read, and none could show that the leader still acknowledges writes
 from msgspec.structs import replace
 
 from labrys.checkers.op import NEMESIS, Op
-from labrys.control.nemesis.faults.partition import _ISOLATE_LEADER
+from labrys.control.nemesis.faults.partition import ISOLATE_LEADER
 from labrys.workloads.generator import Generator, Step
 from labrys.workloads.generator.context import Context, Mask
 from labrys.workloads.promises.steering import Steering
@@ -38,5 +38,5 @@ class IsolationWrites(Generator, frozen=True):
             self.steering.writers, is_cutting = self.workers, False
         elif isinstance(plan := event.value, dict):
             # Only a completion has `fault`. A cut that waits for an event needs all the traffic.
-            is_cutting = plan.get("shape") == _ISOLATE_LEADER and not plan.keys() & {"fault", "at"}
+            is_cutting = plan.get("shape") == ISOLATE_LEADER and not plan.keys() & {"fault", "at"}
         return replace(self, child=self.child.update(ctx, event), is_cutting=is_cutting)

@@ -15,7 +15,7 @@ import msgspec
 from labrys.checkers.op import NEMESIS, Op
 from labrys.control.nemesis.events.events import is_in_first_start
 from labrys.control.nemesis.package import FaultPackage
-from labrys.control.nemesis.timing.fault_plan import _LANE, PlannedFault, _lane_of
+from labrys.control.nemesis.timing.fault_plan import LANE, PlannedFault, lane_of
 from labrys.control.nemesis.timing.schedule import Together
 from labrys.workloads.generator import Generator, Pending, Step, assign, template
 from labrys.workloads.generator.context import CLIENTS_MASK, NEMESIS_MASK, Context
@@ -47,7 +47,7 @@ def listed_steps(faults: Iterable[PlannedFault]) -> list[Due]:
 def first_steps(schedule: Generator) -> list[Due]:
     """Return the first start of each kind of fault in a drawn schedule."""
     kinds = schedule.schedules if isinstance(schedule, Together) else ()
-    return [Due(each._begun_at(0).due, True, each.package.kind) for each in kinds]
+    return [Due(each.begun_at(0).due, True, each.package.kind) for each in kinds]
 
 
 @dataclass
@@ -59,8 +59,8 @@ class _Fault:
 
     @property
     def stop(self) -> Op:
-        lane = _lane_of(self.start)
-        return template(self.package.stop_f, {_LANE: lane} if lane else None)
+        lane = lane_of(self.start)
+        return template(self.package.stop_f, {LANE: lane} if lane else None)
 
 
 class Retries:

@@ -159,7 +159,7 @@ class Pivots:
         yield from self._settle()
         is_early = False
         for number in range(self._rounds + EXTRA_ROUNDS):
-            owed = (package for package in self._packages if not package._is_optional)
+            owed = (package for package in self._packages if not package.is_optional)
             is_done = number >= self._rounds and all(map(pace.has_shown, owed))
             if is_done or self._is_stuck:
                 break

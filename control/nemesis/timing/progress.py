@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.promises.promise import NOT_YET
-from labrys.checkers.run.errors import _is_answer, error_code
+from labrys.checkers.run.errors import error_code, is_answer
 
 
 class Progress:
@@ -78,7 +78,7 @@ class Progress:
         self.ended += 1
         self.in_flight -= 1
         self.asked.add(op.node)
-        if _is_answer(op) or error_code(op) == NOT_YET:
+        if is_answer(op) or error_code(op) == NOT_YET:
             self.is_answered[op.f], self.answered_ns, self.unanswered = True, op.time, 0
             self.serving.add(op.node)
             if op.process in self._asking:
@@ -89,5 +89,5 @@ class Progress:
         if op.process in self._writing:
             if not self.failed_writes:
                 self.failing_since_ns = op.time
-            self.failed_writes = 0 if _is_answer(op) else self.failed_writes + 1
+            self.failed_writes = 0 if is_answer(op) else self.failed_writes + 1
         self._writing.discard(op.process)

@@ -68,7 +68,7 @@ class TakingTurns:
             yield self._packages[kind]
             if number + 1 == (last or len(weights)):
                 for package in list(self._packages.values()) * EXTRA_ROUNDS:
-                    if not (package._is_optional or self._pace.has_shown(package)):
+                    if not (package.is_optional or self._pace.has_shown(package)):
                         yield package
 
     def _possible_plans(self, package: FaultPackage) -> list[dict[str, Any]]:

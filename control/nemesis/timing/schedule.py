@@ -143,9 +143,9 @@ class Schedule(Generator, frozen=True, kw_only=True):
 
     def begun(self, ctx: Context) -> "Schedule":
         """Return the schedule with its origin set, to now if it had none."""
-        return self._begun_at(ctx.time) if self.origin is None else self
+        return self.begun_at(ctx.time) if self.origin is None else self
 
-    def _begun_at(self, time_ns: int) -> "Schedule":
+    def begun_at(self, time_ns: int) -> "Schedule":
         wait_ns = self.interval_ns // 2 + round(self.phase * self.round_ns)
         return msgspec.structs.replace(self, origin=time_ns + wait_ns)._at(self.step, 0)
 
@@ -171,7 +171,7 @@ class Schedule(Generator, frozen=True, kw_only=True):
         if is_stop:
             op = template(self.package.stop_f)
         else:
-            op = template(self.package.start_f, self.package._scheduled_plan(turn, self.seed))
+            op = template(self.package.start_f, self.package.scheduled_plan(turn, self.seed))
         return msgspec.structs.replace(op, process=NEMESIS)
 
     def _length_ns(self) -> int:

@@ -12,7 +12,7 @@ from labrys.checkers.history import Operation
 from labrys.checkers.run.facts.losses import PowerLoss
 from labrys.checkers.run.preload import Preloaded, preloaded_in
 from labrys.checkers.verdict import Finding
-from labrys.control.nemesis.ledger import _read_losses
+from labrys.control.nemesis.ledger import read_losses
 from labrys.control.report.bug_report.roles import leader_changes
 from labrys.control.report.bug_report.selection import Fault, log_lines, select, select_faults
 from labrys.control.store.files.roles import RoleChange
@@ -61,7 +61,7 @@ def case_of(run: RunFiles, checker: str, finding: Finding, cause: str = "") -> C
         selection.omitted,
         faults,
         omitted_faults,
-        [loss for loss in _read_losses(run.path / LEDGER) if loss.fault in numbers],
+        [loss for loss in read_losses(run.path / LEDGER) if loss.fault in numbers],
         log_lines(run, finding, _LINES_BEFORE, _LINES_AFTER),
         transcript or Transcript(),
         leaders=leader_changes(run, min(times, default=0), selection.until_ns),

@@ -25,7 +25,7 @@ from labrys.control.report.bug_report.set_up import set_up
 from labrys.control.report.bug_report.shell import Shell
 from labrys.control.report.bug_report.steps import Steps
 from labrys.control.report.bug_report.versions import versions
-from labrys.control.spec.project.sources import _members
+from labrys.control.spec.project.sources import members
 from labrys.control.store.files.real_tries import read_real_tries
 from labrys.control.store.files.transcript import read_optional
 from labrys.control.store.run_directory import RunDirectory
@@ -58,7 +58,7 @@ def report_of(run: RunFiles, chosen: Case | None = None) -> str:
         is_unchecked = verdict is None and run.read_as is not None
         advice = "add --model or --workload" if is_unchecked else "use --format html instead"
         raise UsageError(f"{run.path}: a bug report needs a violation, but {state}; {advice}")
-    sources = {name: text.decode(errors="replace") for name, text, _ in _members(run.path)}
+    sources = {name: text.decode(errors="replace") for name, text, _ in members(run.path)}
     # Earlier releases masked less. Masking comes before quoting, which would hide a secret.
     learn_named("\n".join(sources.values()))
     case = chosen or case_of(run, *findings[0])

@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
-from labrys.checkers.fault import FaultStage, _event_text
+from labrys.checkers.fault import FaultStage, event_text
 from labrys.control.report.bug_report.markup import code, names, seconds
 from labrys.control.report.bug_report.roles import Roles
 from labrys.control.report.bug_report.selection import Fault
@@ -82,7 +82,7 @@ def beginning(fault: Fault, roles: Roles, nodes: Sequence[str]) -> str:
         if listed := ", ".join(map(code, filter(None, details))):
             text += f": {listed}"
     at = fault.applied.at
-    when = f"In the test, this happened {code(_event_text(at))}." if "place" in at else ""
+    when = f"In the test, this happened {code(event_text(at))}." if "place" in at else ""
     if fault.applied.stage is not FaultStage.APPLIED:
         when = "The test could not confirm that this fault took effect."
     return " ".join(filter(None, [f"{text}.", words.hint, when]))

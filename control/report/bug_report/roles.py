@@ -10,7 +10,7 @@ from labrys.control.report.data.long_logs import logs_with_all_roles
 from labrys.control.report.data.roles import role_spans
 from labrys.control.store.files.roles import LEADER, RoleChange, read_roles
 from labrys.control.store.leaders import targeted_leader
-from labrys.control.store.run_files import RunFiles, _with_logs
+from labrys.control.store.run_files import RunFiles, with_logs
 
 
 def leader_changes(run: RunFiles, from_ns: float, until_ns: float) -> list[RoleChange]:
@@ -98,7 +98,7 @@ class Roles:
 
 def _logged(run: RunFiles) -> Iterator[RoleChange]:
     """Yield the roles in the logs of raftkv, whose runs have no other record of them."""
-    for log in logs_with_all_roles(_with_logs(run)):
+    for log in logs_with_all_roles(with_logs(run)):
         yield from (RoleChange(span.start, log.name, span.role) for span in role_spans(log, 0))
 
 

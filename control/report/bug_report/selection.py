@@ -94,7 +94,7 @@ def events_of(finding: Finding) -> set[int]:
 
 def select(run: RunFiles, finding: Finding) -> Selection:
     """Return all operations of a small test, and otherwise the last ones on the finding's keys."""
-    named = search.with_partners(events.events_of(run.ops)._batches, events_of(finding))
+    named = search.with_partners(events.events_of(run.ops).batches, events_of(finding))
     proof = [*pairing.operations_of(named, forgive=lambda: None)]
     until_ns: float = max((last_event(each).time for each in proof), default=math.inf)
     if not proof or (len(proof) == 1 and finding.kind in (kinds.LOST, kinds.MISSING)):

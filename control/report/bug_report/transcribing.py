@@ -42,7 +42,7 @@ def write_transcript(run_dir: Path, notes: Transcript, traffic: Traffic) -> None
     run = RunFiles(run_dir)
     if exchanges:  # Those of a long run reach back only a few seconds.
         run = read_run(run_dir, with_logs=False)
-        run = replace(run, ops=events_of(run.ops)._recent(exchanges[0].sent_ns))
+        run = replace(run, ops=events_of(run.ops).recent(exchanges[0].sent_ns))
     wanted, sent = _of_findings(run, notes, exchanges)
     wanted = {call: without_probes(its, traffic.of_set_up) for call, its in wanted.items()}
     secrets, set_up = (

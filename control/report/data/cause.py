@@ -39,18 +39,18 @@ def cause(results: Results, *, goes_on: bool = False, clearest: Finding | None =
     return "No checker gave a reason."
 
 
-def _details(results: Results, clearest: Finding | None) -> list[str]:
+def details(results: Results, clearest: Finding | None) -> list[str]:
     """Return the lines that follow the cause, unless they tell of operations: those are drawn."""
     if results.verdict is Verdict.ERROR and results.errors:
         return str(results.errors[0]).splitlines()[1:]
-    check = _deciding(results, clearest)
+    check = deciding_result(results, clearest)
     if check is None or check.verdict is Verdict.UNKNOWN or not check.findings:
         return []
     finding = clearest or check.findings[0]
     return [] if finding.ops and finding is clearest else finding.message.splitlines()[1:]
 
 
-def _deciding(results: Results, clearest: Finding | None) -> CheckResult | None:
+def deciding_result(results: Results, clearest: Finding | None) -> CheckResult | None:
     """Return the result that the cause is from; None if it is from no checker."""
     verdict = results.verdict
     if verdict is Verdict.VALID or (verdict is Verdict.ERROR and results.errors):

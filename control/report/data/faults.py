@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from labrys.checkers.fault import FaultEvent, FaultStage, _event_text
+from labrys.checkers.fault import FaultEvent, FaultStage, event_text
 from labrys.control.nemesis.events import events as _events
 from labrys.control.report.labels import plan_text, value_text
 from labrys.control.report.schema import FaultData
@@ -42,7 +42,7 @@ class _Life:
             done = {name: value for name, value in event.plan.items() if name not in waiting}
             self.plan = plan_text(done, nodes)
         if event.at:
-            self.plan = ", ".join(filter(None, (self.plan, _event_text(event.at))))
+            self.plan = ", ".join(filter(None, (self.plan, event_text(event.at))))
         if event.targets and not self.targets:
             self.targets = list(event.targets)
         if event.bit is not None:

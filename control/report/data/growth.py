@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby, pairwise
 from typing import Final, NamedTuple
 
-from labrys.control.report.schema import _Resources
-from labrys.control.store.files.kept_data import _size
+from labrys.control.report.schema import Resources
+from labrys.control.store.files.kept_data import size_in_words
 
 _MINUTE_US: Final = 60_000_000
 _DURATION_US_MIN: Final = 5 * _MINUTE_US
@@ -34,13 +34,19 @@ class _Point(NamedTuple):
 
 _NEW_DATA: Final = "unless the workload keeps adding data"
 _KINDS: Final = (
-    _Kind("memory_bytes", "Memory", 8 << 20, _size, f"This may be a leak, {_NEW_DATA}."),
+    _Kind("memory_bytes", "Memory", 8 << 20, size_in_words, f"This may be a leak, {_NEW_DATA}."),
     _Kind("open_files", "The number of open files", 20, str, "This may be a leak."),
-    _Kind("data_bytes", "Data size", 8 << 20, _size, f"Compaction may be missing, {_NEW_DATA}."),
+    _Kind(
+        "data_bytes",
+        "Data size",
+        8 << 20,
+        size_in_words,
+        f"Compaction may be missing, {_NEW_DATA}.",
+    ),
 )
 
 
-def growth_notes(nodes: Sequence[_Resources]) -> Iterator[str]:
+def growth_notes(nodes: Sequence[Resources]) -> Iterator[str]:
     """Yield a note for each resource that grew steadily on any node."""
     for kind in _KINDS:
         grown = {each.node: ends for each in nodes if (ends := _growth(each, kind))}
@@ -55,7 +61,7 @@ def growth_notes(nodes: Sequence[_Resources]) -> Iterator[str]:
             )
 
 
-def _growth(node: _Resources, kind: _Kind) -> tuple[_Point, _Point] | None:
+def _growth(node: Resources, kind: _Kind) -> tuple[_Point, _Point] | None:
     """Look at the whole run, and then at the longest incarnation, since a restart hides a leak."""
     rows = zip(getattr(node, kind.column), node.at, node.pid, strict=True)
     points = [_Point(*row) for row in rows if row[0] is not None]

@@ -26,9 +26,9 @@ class Latencies:
         """The operations that did not succeed, by function and outcome."""
 
     def see(self, operation: Operation) -> None:
-        self._add(Batch([operation]))
+        self.add(Batch([operation]))
 
-    def _add(self, batch: Batch) -> None:
+    def add(self, batch: Batch) -> None:
         samples = self._took
         for operation, took in zip(batch.operations, batch.latencies, strict=True):
             sample = samples[operation.invoke.f]

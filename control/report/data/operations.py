@@ -15,7 +15,7 @@ from labrys.checkers.long.pairing import operations_of
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.promises.promise import call_text, is_result
 from labrys.checkers.run.assertions import is_failed_assert
-from labrys.checkers.run.errors import _is_answer, error_code
+from labrys.checkers.run.errors import error_code, is_answer
 from labrys.control.report.labels import cut, op_label
 from labrys.control.report.schema import FAIL, INFO, OK, OPEN
 
@@ -59,7 +59,7 @@ class Operation(msgspec.Struct, frozen=True):
             kind = end.type if end else OpType.INFO
             return op_label(self.invoke.f, self.invoke.value, kind, self.result)
         call = cut(call_text(self.invoke.f, self.invoke.value))
-        if end and end.type is not OpType.OK and (_is_answer(end) or is_failed_assert(end)):
+        if end and end.type is not OpType.OK and (is_answer(end) or is_failed_assert(end)):
             return f"{call}→{error_code(end)}"
         return call if self.result is None else f"{call}→{cut(repr(self.result))}"
 
@@ -130,9 +130,9 @@ class Pairing:
         """How many events did not pair up, the last time."""
 
     def __iter__(self) -> Iterator[Operation]:
-        return (Operation(pair.invoke, pair.completion) for pair in self._pairs())
+        return (Operation(pair.invoke, pair.completion) for pair in self.pairs())
 
-    def _pairs(self) -> Iterator[history.Operation]:
+    def pairs(self) -> Iterator[history.Operation]:
         self.unmatched = 0
         return operations_of(self._ops, self._forgive)
 

@@ -6,8 +6,8 @@ from itertools import pairwise
 import msgspec
 
 from labrys.control.report.data.growth import growth_notes
-from labrys.control.report.schema import ReportData, _Resources
-from labrys.control.store.files.kept_data import _size
+from labrys.control.report.schema import ReportData, Resources
+from labrys.control.store.files.kept_data import size_in_words
 from labrys.control.store.files.resources import Usage
 
 
@@ -20,10 +20,10 @@ def with_resources(data: ReportData, samples: Iterable[Usage]) -> ReportData:
 
 def peaks_text(peak_bytes: Mapping[str, int]) -> str:
     """Return the peak memory of the nodes in words."""
-    return ", ".join(f"{node} {_size(peak)}" for node, peak in peak_bytes.items())
+    return ", ".join(f"{node} {size_in_words(peak)}" for node, peak in peak_bytes.items())
 
 
-def resources(samples: Iterable[Usage]) -> list[_Resources]:
+def resources(samples: Iterable[Usage]) -> list[Resources]:
     """Return the columns of each node, ordered by name."""
     by_node: dict[str, list[Usage]] = {}
     for usage in sorted(samples, key=lambda usage: usage.time):
@@ -31,8 +31,8 @@ def resources(samples: Iterable[Usage]) -> list[_Resources]:
     return [_columns(node, own) for node, own in sorted(by_node.items())]
 
 
-def _columns(node: str, samples: Sequence[Usage]) -> _Resources:
-    return _Resources(
+def _columns(node: str, samples: Sequence[Usage]) -> Resources:
+    return Resources(
         node=node,
         at=[usage.time // 1000 for usage in samples],
         pid=[usage.pid for usage in samples],

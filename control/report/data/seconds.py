@@ -36,9 +36,9 @@ class BySecond:
         """Of the ok operations that were invoked in the present bucket."""
 
     def see(self, operation: Operation) -> None:
-        self._add(Batch([operation]))
+        self.add(Batch([operation]))
 
-    def _add(self, batch: Batch) -> None:
+    def add(self, batch: Batch) -> None:
         calls, first = batch.calls, 0
         while first < len(calls):
             place = min(calls[first] // self._bucket, len(self._ok) - 1)

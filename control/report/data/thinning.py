@@ -64,10 +64,10 @@ def thinned(
     About `sampled_max` are left where nothing asks for more.
     """
     stride = max(1, sum(1 for _ in operations) // sampled_max)
-    return _in_one_pass(operations, checkers, faults, totals, stride)
+    return in_one_pass(operations, checkers, faults, totals, stride)
 
 
-def _in_one_pass(
+def in_one_pass(
     operations: Iterable[Paired],
     checkers: Mapping[str, CheckResult],
     faults: Sequence[FaultData],
@@ -81,7 +81,7 @@ def _in_one_pass(
     chosen: list[Paired] = []
     for batch in batches(operations):
         chosen += batch.operations[-totals.count % stride :: stride]
-        totals._add(batch)
+        totals.add(batch)
         chosen += findings.named_in(batch)
         worst.update()
         windows.see(batch)

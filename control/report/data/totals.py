@@ -32,14 +32,14 @@ class Totals:
 
     def see(self, operation: Operation) -> None:
         """Take one more operation."""
-        self._add(Batch([operation]))
+        self.add(Batch([operation]))
 
-    def _add(self, batch: Batch) -> None:
+    def add(self, batch: Batch) -> None:
         self.count += len(batch.calls)
         self.outcomes.update(["info" if end is None else end.type for end in batch.completions])
         self.rate.add(batch)
-        self.seconds._add(batch)
-        self.latencies._add(batch)
+        self.seconds.add(batch)
+        self.latencies.add(batch)
         self.recovered.add(batch)
 
 

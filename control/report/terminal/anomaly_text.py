@@ -33,7 +33,7 @@ def stories(data: ReportData, told_elsewhere: Collection[str] = ()) -> list[str]
     )
 
 
-def _explanations(data: ReportData) -> list[str]:
+def explanations(data: ReportData) -> list[str]:
     """Return the anomalies like `stories`, but with the checker's own proof where it has one."""
     return _by_kind(data, lambda first: _explanation(data, first))
 
@@ -140,7 +140,7 @@ def _lanes(data: ReportData, anomaly: Anomaly, width: int) -> list[str]:
         width,
         brief=brief,
         proof=anomaly.core,
-        _labels=labels,
+        labels=labels,
     )
 
 

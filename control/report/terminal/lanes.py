@@ -33,12 +33,12 @@ def lanes(
     *,
     brief: bool = False,
     proof: Collection[int] = (),
-    _labels: Mapping[int, str] | None = None,
+    labels: Mapping[int, str] | None = None,
 ) -> list[str]:
     """Return the operations `rows` as lanes up to `end_us`; `marks` stand in front of labels.
 
     With `brief` a mark stands alone. If space is short, the rows in `proof` are dropped last.
-    `_labels` overrides the usual label of a row.
+    `labels` overrides the usual label of a row.
     """
     if not rows:
         return []
@@ -49,7 +49,7 @@ def lanes(
     labels = {
         row: marks[row]
         if brief and row in marks
-        else _label((_labels or {}).get(row, data.ops.label[row]), marks.get(row))
+        else _label((labels or {}).get(row, data.ops.label[row]), marks.get(row))
         for row in rows
     }
     count = min(len(rows), LANE_OPS_MAX)

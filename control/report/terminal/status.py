@@ -8,11 +8,11 @@ from typing import Final
 import msgspec
 
 from labrys.checkers.fault import FaultEvent, FaultStage
-from labrys.control.nemesis.ledger import _GATES
+from labrys.control.nemesis.ledger import GATES
 from labrys.control.report.data.faults import fault_lives
 from labrys.control.report.data.resources import resources
 from labrys.control.report.labels import one_line
-from labrys.control.store.files.kept_data import _size
+from labrys.control.store.files.kept_data import size_in_words
 from labrys.control.store.files.progress import Tally, recent_tallies
 from labrys.control.store.files.resources import read_usage
 from labrys.control.store.files.samples import read_samples
@@ -99,13 +99,13 @@ def _facts(status: Status) -> Iterator[tuple[str, str]]:
 
 def _usage(node: NodeStatus) -> Iterator[str]:
     if node.memory_bytes is not None:
-        yield f"memory {_size(node.memory_bytes)}"
+        yield f"memory {size_in_words(node.memory_bytes)}"
     if node.cpu_percent is not None:
         yield f"CPU {node.cpu_percent}%"
     if node.open_files is not None:
         yield f"open files {node.open_files}"
     if node.data_bytes is not None:
-        yield f"data {_size(node.data_bytes)}"
+        yield f"data {size_in_words(node.data_bytes)}"
 
 
 def _clock(seconds: float) -> str:
@@ -129,7 +129,7 @@ def _active_faults(ledger: Path, nodes: Sequence[str]) -> list[ActiveFault]:
     for event in read_samples(ledger, FaultEvent):
         if event.stage is FaultStage.UNDONE:
             events.pop(event.id, None)
-        elif 0 <= event.time < 2**63 and event.kind != _GATES:
+        elif 0 <= event.time < 2**63 and event.kind != GATES:
             events.setdefault(event.id, []).append(event)
     return [
         ActiveFault(fault.kind, fault.targets, fault.plan, fault.applied / 1e6)

@@ -121,7 +121,7 @@ def _data_for_text(run: "RunFiles") -> "ReportData":
 def page_text(run: "RunFiles", data: "ReportData", *, color: bool = False) -> str:
     """Return the page of a run in words: notices, the windows of its anomalies, the verdict."""
     from labrys.control.report.data.resources import peaks_text
-    from labrys.control.report.terminal.anomaly_text import _explanations, stories
+    from labrys.control.report.terminal.anomaly_text import explanations, stories
 
     results: dict[str, Any] = msgspec.to_builtins(run.results)
     if run.read_as is not None:
@@ -133,7 +133,7 @@ def page_text(run: "RunFiles", data: "ReportData", *, color: bool = False) -> st
         for check in results["checkers"].values():
             findings = check.get("findings", ())
             check["findings"] = [one for one in findings if one["message"] not in explained]
-        lines += [*verdict_tree(results, color=color), *_explanations(data)]
+        lines += [*verdict_tree(results, color=color), *explanations(data)]
         return "\n".join([*lines, f"re-check   {one_line(run.results.recheck or '')}"])
     lines = [first_line({**results, **run.spec})]
     lines += [f"tested     {one_line(each)}" for each in run.what_was_tested]
@@ -174,7 +174,7 @@ def verdict_block(
     """
     run = msgspec.convert(dict(results), Results)
     lines = verdict_tree(results, color=color)
-    if load := _load_in_words(run):
+    if load := load_in_words(run):
         lines.append(f"load       {load}")
     if run.rerun:
         lines.append(f"re-run     {one_line(run.rerun)}")
@@ -192,11 +192,11 @@ def verdict_block(
         lines.append(f"{'' if place else 'data':<11}{one_line(line)}")
     lines.append(f"report     {run_dir}/report.html")
     seed = "?" if run.seed is None else run.seed
-    ending = f"labrys: seed {seed}  {_styled(run.verdict, color)}  exit {exit_code}"
+    ending = f"labrys: seed {seed}  {styled(run.verdict, color)}  exit {exit_code}"
     return "\n".join([*lines, ending])
 
 
-def _load_in_words(run: Results) -> str | None:
+def load_in_words(run: Results) -> str | None:
     """Return how hard a run pushed. For a simulated run, only a slow store is worth a line."""
     if run.load is None or (backend_of(run.environment).is_simulated and not run.load.is_far_off):
         return None
@@ -210,7 +210,7 @@ def verdict_tree(results: Mapping[str, Any], *, color: bool = False) -> list[str
     """
     run = msgspec.convert(dict(results), Results)
     return [
-        f"verdict {_styled(run.verdict, color)}{'  (interrupted)' * run.interrupted}",
+        f"verdict {styled(run.verdict, color)}{'  (interrupted)' * run.interrupted}",
         *([f"  note: {one_line(run.ended_early)}"] if run.ended_early else []),
         *rig_error_lines(run.errors),
         *checker_lines(worth_showing(run.checkers, run.errors), color=color),
@@ -279,7 +279,7 @@ def checker_lines(
     hints: set[str] = set()
     printed: set[Note] = set()
     for name, check in checkers.items():
-        word = _styled(check.verdict, color, quiet=True, width=7)
+        word = styled(check.verdict, color, quiet=True, width=7)
         lines.append(f"  {name:<{width}}  {word}  {one_line(check.summary)}")
         if check.hint and check.hint not in hints:
             hints.add(check.hint)
@@ -289,7 +289,7 @@ def checker_lines(
             lines += [f"    {line}" for line in finding_lines(finding, rest)]
             notes = [note for note in notes_of(finding) if note not in printed]
             printed.update(notes)
-            lines += [f"      {line}" for line in _note_lines(notes, rest)]
+            lines += [f"      {line}" for line in note_lines(notes, rest)]
         if (more := len(findings) - FINDINGS_PRINTED_MAX) > 0:
             lines.append(f"    ... and {counted(more, 'more finding')}, {rest}")
         lines += [f"    {line}" for line in survived_lines([check])]
@@ -306,7 +306,7 @@ def finding_lines(finding: Finding, rest: str = _REST) -> list[str]:
     return lines
 
 
-def _note_lines(
+def note_lines(
     notes: Sequence[Note], rest: str, lines_max: int = _NOTE_LINES_PRINTED_MAX
 ) -> Iterator[str]:
     """Yield the first pieces of evidence of a finding, each as its title and its first lines."""
@@ -363,7 +363,7 @@ def verdict_word(verdict: Verdict | None) -> str:
     return "NO VERDICT" if verdict is None else verdict.value.upper()
 
 
-def _styled(verdict: Verdict | None, color: bool, *, quiet: bool = False, width: int = 0) -> str:
+def styled(verdict: Verdict | None, color: bool, *, quiet: bool = False, width: int = 0) -> str:
     """The verdict as a word: upper case, but `valid` stays small where many stand in a list."""
     word = "valid" if quiet and verdict is Verdict.VALID else verdict_word(verdict)
     padded = word.ljust(width)

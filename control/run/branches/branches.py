@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final, Generic, NamedTuple, TypeVar
 
 import msgspec
 
-from labrys.control.base.forking import Died, _Child, _Pipe, _ready
+from labrys.control.base.forking import Child, Died, PipeEnd, ready_children
 from labrys.control.base.interruption import Interruption
 from labrys.control.base.own_errors.watch import ErrorWatch
 from labrys.control.base.temporary import temporary_folder
@@ -163,7 +163,7 @@ class _SetUp:
             )
             left.callback(deployment.discard)
             self.stage: OwnStage = deployment.stage  # type: ignore[assignment]
-            self.stage._guests.records = True
+            self.stage.guests.records = True
             (errors := ErrorWatch()).start()
             with self.stage.entered(), ExitStack() as watching:
                 watching.callback(errors.stop)
@@ -173,13 +173,13 @@ class _SetUp:
                     parts.lead_in(deployment, folder, until_s, interruption.asked.is_set)
                     if deployment.paused is None:
                         raise SnapshotError("the run has ended before its first fault")
-                self._snapshot = Snapshot(self.stage._env)
+                self._snapshot = Snapshot(self.stage.own_env)
             self._core = os.sched_getaffinity(0)
             self._left = left.pop_all()
 
     def fits(self, spec: Spec) -> bool:
         """Whether a test would have come to the same state."""
-        return self.key == _key_of(spec, self.until_s) and self.stage._has_guests_of(spec)
+        return self.key == _key_of(spec, self.until_s) and self.stage.has_guests_of(spec)
 
     def branch(self, parts: Parts[_Result], interruption: Interruption) -> _Result | None:
         """Return the result of a branch, or None if it has died or was interrupted."""
@@ -190,7 +190,7 @@ class _SetUp:
             return result, [name for name in sys.modules if name not in known]
 
         with self._forked(play) as child:
-            while not _ready([child], _POLL_S):
+            while not ready_children([child], _POLL_S):
                 # A branch sees a shared stop, and then ends in order.
                 if interruption.asked.is_set() and not isinstance(interruption, SharedStop):
                     return None
@@ -205,16 +205,16 @@ class _SetUp:
         return result
 
     @contextmanager
-    def _forked(self, work: Callable[[], object]) -> Iterator[_Child]:
+    def _forked(self, work: Callable[[], object]) -> Iterator[Child]:
         """Begin a branch in a process that answers with the result of `work`."""
 
-        def play(pipe: _Pipe, signals: Interruption) -> None:
+        def play(pipe: PipeEnd, signals: Interruption) -> None:
             os.sched_setaffinity(0, self._core)
             with suppress(Exception):  # The same run from nothing reports an error properly.
                 self._snapshot.begin_branch()
                 pipe.send(work())
 
-        child = _Child(play)
+        child = Child(play)
         try:
             yield child
         finally:

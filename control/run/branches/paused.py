@@ -52,10 +52,10 @@ class Paused:
     ) -> None:
         """Play a generator for as long as no step from `until_ns` on can have any effect."""
         self.interpreter, self.router = interpreter, router
-        self._rng: random.Random = interpreter._context.rng
+        self._rng: random.Random = interpreter.context.rng
         self._first_state = self._rng.getstate()
         # A step that is due before the next poll would shorten the interpreter's sleep.
-        interpreter._run_until(_Noting(source, self._calls), router, until_ns - POLL_NS)
+        interpreter.run_until(_Noting(source, self._calls), router, until_ns - POLL_NS)
 
     def resume(self, source: Generator, like: Interpreter) -> Summary:
         """Play the rest of another generator, with the history and the nemesis of `like`."""
@@ -67,4 +67,4 @@ class Paused:
                 step = source.op(context)
                 assert step is not None, "it has the same lead-in"
                 source = step[1]
-        return self.interpreter._resume(source, like)
+        return self.interpreter.resume(source, like)

@@ -6,7 +6,7 @@ import threading
 from labrys.control.base.interruption import Interruption
 
 
-class _SharedEvent(threading.Event):
+class SharedEvent(threading.Event):
     """An event in memory that forks share. It can be polled, but not waited for."""
 
     def __init__(self) -> None:
@@ -30,7 +30,7 @@ class SharedStop(Interruption):
     """
 
     def __init__(self) -> None:
-        self.asked = _SharedEvent()
+        self.asked = SharedEvent()
         self._eager = False
 
     @property

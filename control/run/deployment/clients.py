@@ -6,7 +6,7 @@ from typing import Any, Protocol
 
 from labrys.checkers.op import Op
 from labrys.control.clients.guarded import GuardedClient
-from labrys.control.clients.interpreter import Interpreter, _Flag, _Patient
+from labrys.control.clients.interpreter import Flag, Interpreter, Patient
 from labrys.control.clients.worker import Crew
 from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import stream
@@ -87,7 +87,7 @@ class Clients:
         )
 
     def interpreter(
-        self, margin_s: float, clockwork: Clockwork, stop: _Flag, record: Callable[[Op], Op]
+        self, margin_s: float, clockwork: Clockwork, stop: Flag, record: Callable[[Op], Op]
     ) -> Interpreter:
         """Return an interpreter for these clients alone, without a nemesis."""
         return interpreter_for(
@@ -132,7 +132,7 @@ def interpreter_for(
     crew: Callable[[], Crew],
     record: Callable[[Op], Op],
     nemesis: Callable[[Op], Op],
-    stop: _Flag,
+    stop: Flag,
     nemesis_timeout_s: float = 60.0,
     is_held: Callable[[], bool] = bool,
     flush: Callable[[], None] | None = None,
@@ -144,7 +144,7 @@ def interpreter_for(
     spec, patient = scenario.spec, None
     if (patient_s := spec.patient_timeout) is not None:
         workers = mask_of(scenario.patient_workers)
-        patient = _Patient(workers, partial(clients, timeout_s=patient_s), patient_s + margin_s)
+        patient = Patient(workers, partial(clients, timeout_s=patient_s), patient_s + margin_s)
     return Interpreter(
         clients=clients,
         nodes=scenario.client_nodes,

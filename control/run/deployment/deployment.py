@@ -49,7 +49,7 @@ from labrys.control.store.files.masked_logs import Mirror, store_logs
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems.process_system import Access, ProcessSystem
 from labrys.control.systems.roles.stack import Stack, parts_of
-from labrys.control.systems.user_code.own_file import _unused_command, place_of
+from labrys.control.systems.user_code.own_file import place_of, unused_command
 from labrys.workloads.client import UnavailableError
 
 if TYPE_CHECKING:
@@ -95,7 +95,7 @@ class Deployment:
         self._own_errors = ErrorWatch()
         self.crashes = CrashWatch(stage, directory, self._log_files.local_copies, self._tell)
         self._capture = PacketCapture(scenario.backend, stage.system, self._tell)
-        self._resources = ResourceWatch(stage, directory.path, lambda: self._ledger._active)
+        self._resources = ResourceWatch(stage, directory.path, lambda: self._ledger.active)
         self.transcriber = Transcriber(stage, scenario.spec, directory.path)
         self._mirror = Mirror(directory.path)
         self._until_end = ExitStack()
@@ -121,7 +121,7 @@ class Deployment:
     ) -> "Deployment":
         """Become the deployment of another run, which would have booted in the same way."""
         self._say, self._stop = say, stop
-        cast("OwnStage", self.stage)._take_over(scenario, directory)
+        cast("OwnStage", self.stage).take_over(scenario, directory)
         self._ledger.close()
         scenario.accepted = self.scenario.accepted
         self.leaders.move_to(directory.path)
@@ -135,14 +135,14 @@ class Deployment:
         stage, seed = self.stage, scenario.spec.seed
         assert seed is not None, "only a resolved spec can be run"
         self.scenario, self._directory = scenario, directory
-        self._ledger = directory._new_ledger(stage.clock_ns, is_durable=stage.is_real)
+        self._ledger = directory.new_ledger(stage.clock_ns, is_durable=stage.is_real)
         lengths = self._log_files.lengths if stage.is_real else None
         self.nemesis = Nemesis(stage.packages, self._ledger, stream(seed, "nemesis"), lengths)
 
     def _connect(self, give_up: Callable[[], bool], remark: Callable[[Remark], None]) -> None:
         """Let the nemesis and the system use the supervisor and the waits of this run."""
         self._give_up = give_up
-        self.nemesis._down.supervisor = self.supervisor
+        self.nemesis.down.supervisor = self.supervisor
         self.patience = Patience(
             self.scenario, self.stage, self.supervisor, remark, give_up, self._say
         )
@@ -166,7 +166,7 @@ class Deployment:
 
     def _boot(self, timeout_s: float, on_first_start: OnFirstStart) -> bool:
         scenario, system, env = self.scenario, self.system, self.stage.env
-        if unused := _unused_command(scenario.system):
+        if unused := unused_command(scenario.system):
             self._tell(unused)
         remove_leftovers(scenario.spec.env, self._tell)
         _remove_unmasked_leftovers()
@@ -229,7 +229,7 @@ class Deployment:
             with _one_by_one():  # so that the simulation stands still
                 self.nemesis.setup()
         if scenario.spec.seed != set_up.seed_of(scenario.spec):
-            self.stage._reseed(scenario.spec)
+            self.stage.reseed(scenario.spec)
         system._end_set_up()
         if self.turn is not None:
             self.turn.end_set_up()
@@ -261,7 +261,7 @@ class Deployment:
         """Get ready for the rest of a paused main phase, instead of `start`."""
         self._own_errors.start()
         with _one_by_one():
-            self.nemesis._set_up_only(lead_in.PASSIVE_KINDS)
+            self.nemesis.set_up_only(lead_in.PASSIVE_KINDS)
 
     @contextmanager
     def moved_nodes(self) -> Iterator["Nodes"]:
@@ -283,7 +283,7 @@ class Deployment:
 
     def on_native_kernel(self) -> Spec | None:
         """Return the test with which to begin again, if the Python guest has refused a program."""
-        if not self.stage._needs_native():
+        if not self.stage.needs_native():
             return None
         return msgspec.structs.replace(self.scenario.spec, native=True)
 

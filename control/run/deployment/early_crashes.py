@@ -43,10 +43,10 @@ class EarlyCrashes:
         """
         deployment, scenario = self._deployment, self._deployment.scenario
         stage, restarts = deployment.stage, deployment.supervisor.restarts
-        if restarts < self._due_restarts or deployment.nemesis._disturbs(stage.env.nodes):
+        if restarts < self._due_restarts or deployment.nemesis.disturbs(stage.env.nodes):
             return None
         self._due_restarts = restarts + 1 + restarts // _LOOKS_PER_DOUBLING
-        if scenario.spec.no_invariants or not (logs := stage._logs_so_far()):
+        if scenario.spec.no_invariants or not (logs := stage.logs_so_far()):
             return None
         own = (each for each in scenario.system.checkers() if isinstance(each, LogPatterns))
         checker, history = next(own, LogPatterns()), self._recorded()
@@ -56,7 +56,7 @@ class EarlyCrashes:
         seen = history.beginning() if is_of_run(checker) else History(history)
         faults = read_ledger(self._directory.ledger)
         evidence = Evidence(
-            faults, logs=logs, _started_at=stage.started_at, _operations=history.operations
+            faults, logs=logs, started_at=stage.started_at, operations=history.operations
         )
         result = checker.check(seen, evidence)
         self.has_found = result.verdict is Verdict.INVALID

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.run.liveness import NotRecovered
-from labrys.control.errors import UsageError, _NotHealthyError
+from labrys.control.errors import NotHealthyError, UsageError
 from labrys.control.nemesis.events import events
 from labrys.control.nemesis.faults.kill import Kill
 from labrys.control.nemesis.timing.episodes.aiming import Aiming, Plan, between
@@ -63,11 +63,11 @@ class FirstStart:
                 continue
             if {*fault.plan.get("nodes", ())} & {*part.nodes}:
                 self._crash(kill, fault.plan)
-        if kill._in_first_start and part is as_written(self._stage.system):
+        if kill.in_first_start and part is as_written(self._stage.system):
             self._draw_crashes(kill, part)
         kill.down.release(_NOT_STARTED)
 
-    def failure(self, error: _NotHealthyError) -> NotRecovered:
+    def failure(self, error: NotHealthyError) -> NotRecovered:
         """Describe nodes that have not become healthy after the crashes."""
         assert self._crashed_s is not None, "only then is the start to blame"
         return NotRecovered(
@@ -100,9 +100,9 @@ class FirstStart:
 
     def _events(self, kill: Kill, part: ProcessSystem) -> Iterator[str]:
         """Yield the events that a first start may have, and that labrys can see."""
-        if isinstance(part, KeepsData) and events.FILE in kill._watches:
+        if isinstance(part, KeepsData) and events.FILE in kill.watches:
             yield events.FILE
-        if dependencies_of(self._stage.system) and events.CALL in kill._watches:
+        if dependencies_of(self._stage.system) and events.CALL in kill.watches:
             yield events.CALL
 
     def _crash(self, kill: Kill, plan: Plan) -> Mapping[str, Any]:

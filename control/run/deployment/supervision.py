@@ -133,7 +133,7 @@ class Supervision:
         part, is_expected = self._parts[place], node in self._expected_until_s
         needed = [(other, each) for other in self._parts[:place] for each in other.nodes]
         involved = {node, *(each for _, each in needed)}
-        if not is_expected and (node in part.damaged or self._nemesis._disturbs(involved)):
+        if not is_expected and (node in part.damaged or self._nemesis.disturbs(involved)):
             self._crashes.pop(node, None)
             return
         since_s, crashes = self._now_s - self._restarted_s.get(node, 0), self._crashes[node]
@@ -152,7 +152,7 @@ class Supervision:
             return
         self._expected_until_s.pop(node, None)
         spared = () if is_expected else involved
-        if self._nemesis._restart(node, part.start, spared, is_real=self._stage.is_real):
+        if self._nemesis.restart(node, part.start, spared, is_real=self._stage.is_real):
             self._crashes[node] += 1
             self._restarted_s[node] = self._now_s
             self.restarts += 1

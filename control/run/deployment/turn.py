@@ -8,7 +8,7 @@ container is ever used twice, so nothing of one seed can reach the next.
 import time
 from typing import Final
 
-from labrys.control.run.branches.shared_stop import _SharedEvent
+from labrys.control.run.branches.shared_stop import SharedEvent
 
 _POLL_S: Final = 0.02
 
@@ -17,8 +17,8 @@ class Turn:
     """The time in which one seed runs its programs. It has to exist before that seed is forked."""
 
     def __init__(self, after: "Turn | None") -> None:
-        self._begun, self._set_up = _SharedEvent(), _SharedEvent()
-        self._ended: _SharedEvent = _SharedEvent()
+        self._begun, self._set_up = SharedEvent(), SharedEvent()
+        self._ended: SharedEvent = SharedEvent()
         self._due = None if after is None else after._ended
 
     @property

@@ -159,7 +159,7 @@ def _simulated(
     real: Path | None = machine._data()
     if real is None:
         return None
-    if (real := machine._followed(real)) is None:
+    if (real := machine.followed(real)) is None:
         raise ClusterError(f"{folder}: a symbolic link points outside the node's files")
     if not real.exists():
         raise ClusterError(f"{folder}: No such file or directory")

@@ -26,7 +26,7 @@ from labrys.control.store.files.roles import (
 )
 from labrys.control.store.run_files import wall_time
 from labrys.control.systems.base import KnowsLeaders
-from labrys.control.systems.observed_leader import _Logs
+from labrys.control.systems.observed_leader import Logs
 from labrys.control.systems.registry import SIMULATED
 from labrys.control.systems.user_code.own_file import in_words
 
@@ -66,7 +66,7 @@ class LeaderWatch:
         if isinstance(system, KnowsLeaders):
             self._spawn(lambda: self._watch(system.leaders, rest=0))
         elif has_events:
-            logs = _Logs(system)
+            logs = Logs(system)
             self._spawn(lambda: self._watch(lambda: logs.leaders([]), rest=_REST))
 
     def end(self) -> None:

@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 BLOCKED = "--blocked"
-_NO_PORT = "it listens on no port"
+NO_PORT = "it listens on no port"
 LISTENS, OPEN, CONNECTS, PEER_CLOSED, CLOSES = (
     "listens",
     "",
@@ -90,7 +90,7 @@ def socket_lines(sockets: Iterable[Socket]) -> Iterator[str]:
     for each in sockets:
         groups[each.state != LISTENS, each.in_words(), each.state].append(each)
     if not groups:
-        yield f"no TCP socket: {_NO_PORT}"
+        yield f"no TCP socket: {NO_PORT}"
     for (_, where, state), group in sorted(groups.items()):
         unread, unsent = sum(each.unread for each in group), sum(each.unsent for each in group)
         if state == LISTENS:

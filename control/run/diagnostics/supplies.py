@@ -10,7 +10,7 @@ from labrys.control.errors import UsageError
 from labrys.control.spec.compose.model import each_of
 from labrys.control.spec.project import places, sources, trust
 from labrys.control.spec.project.tested import some
-from labrys.control.spec.spec import _as_written
+from labrys.control.spec.spec import as_written
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.store.run_state import SPEC
 from labrys.control.systems.user_code.file_names import as_typed
@@ -20,8 +20,8 @@ def assert_can_repeat(run: RunDirectory, say: Callable[[str], None]) -> None:
     """Raise UsageError if a run cannot be repeated here; say which files it gets, unless they are
     where they were."""
     spec = run.spec()
-    fields, written = msgspec.structs.asdict(spec), _as_written(run.path / SPEC)
-    remedy = f"start labrys in {run._its_project()}"
+    fields, written = msgspec.structs.asdict(spec), as_written(run.path / SPEC)
+    remedy = f"start labrys in {run.its_project()}"
     if "compose" in places.missing(fields) and not spec.attach:
         again = shlex.join(["labrys", "test", str(run.path / SPEC), "--compose", "FILE"])
         gone = next(file for file in each_of(spec.compose) if not os.path.exists(file))
@@ -29,11 +29,11 @@ def assert_can_repeat(run: RunDirectory, say: Callable[[str], None]) -> None:
             f"{run.path}: needs {gone}, which was not found; {remedy}, or pass the file's path: "
             f"{again}"
         )
-    trust.assert_may_start(run._fields_now(), run.path)
+    trust.assert_may_start(run.fields_now(), run.path)
     named = places.named_files(fields)
     were = {file for _, file, _ in places.named_files(written)}
     moved = [*dict.fromkeys(file for _, file, _ in named if file not in were)]
-    lacking = some([name for name, file in run._files_now().items() if not os.path.exists(file)])
+    lacking = some([name for name, file in run.files_now().items() if not os.path.exists(file)])
     if any(file.parent == run.path or sources.unpacked_around(file) for file in moved):
         if lacking:
             raise UsageError(

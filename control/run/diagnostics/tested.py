@@ -28,13 +28,13 @@ _INTERPRETERS: Final = re.compile(r"(ba|da|z)?sh|env|node|java|perl|php|ruby|bun
 _MODULE_ENDS: Final = (".py", "/__main__.py")
 _PATH: Final = re.compile(r"""(?<=")/[^"\n]+|(?<=')/[^'\n]+|(?<![\w.])/[^\s"';:&|<>()]+""")
 
-_read_before: dict[str, set[str]] = {}
+read_before: dict[str, set[str]] = {}
 """By system and options: what `install` has read once, it may not read again for the next seed."""
 
 
 def record_tested(run_dir: Path, spec: Spec, system: ProcessSystem) -> None:
     """Complete the record of a run after its set-up. What cannot be found out is left out."""
-    read = _read_before.setdefault(f"{spec.system} {spec.system_options}", set())
+    read = read_before.setdefault(f"{spec.system} {spec.system_options}", set())
     read |= system._labrys_files_read
     with suppress(Exception):  # like the report, this never changes a verdict
         images, mounted = getattr(system.env, "_contents", _no_containers)()
@@ -54,7 +54,7 @@ def files_read_by(system: ProcessSystem) -> set[str]:
 
 def files_read() -> set[str]:
     """Return the same for all systems whose set-up is complete."""
-    return set[str]().union(*_read_before.values(), *own_file._read.values())
+    return set[str]().union(*read_before.values(), *own_file.read.values())
 
 
 def learn_secrets_of(system: ProcessSystem) -> None:

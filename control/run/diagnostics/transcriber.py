@@ -38,7 +38,7 @@ class Transcriber:
         self._stage = stage
         self._spec = spec
         self._world = getattr(stage, "world", None)
-        self._traffic: Traffic = self._world._traffic if self._world else Traffic(stage.clock_ns)
+        self._traffic: Traffic = self._world.traffic if self._world else Traffic(stage.clock_ns)
         self._found = originals.found(run_dir)
         self._traffic.on_data = lambda data: requests.watch(data, self._found)
         self._examined: set[tuple[str, ...]] = set()
@@ -100,7 +100,7 @@ class Transcriber:
         """Store the transcript, with the requests that belong to the run's findings."""
         from labrys.control.report.bug_report.transcribing import write_transcript
 
-        failures = tuple(self._world._power_failures if self._world else ())
+        failures = tuple(self._world.power_failures if self._world else ())
         notes = Transcript(
             nodes=self._nodes,
             actions=(*self._actions,),

@@ -15,7 +15,7 @@ from labrys.control.environments import process
 from labrys.control.environments.scripts import run_script
 from labrys.control.environments.supervisor import Origin, supervisor_of
 from labrys.control.nemesis.disks.fuse import CONTROL
-from labrys.control.nemesis.disks.layer import _READ_ANSWER
+from labrys.control.nemesis.disks.layer import READ_ANSWER
 from labrys.control.systems.base import KeepsData
 from labrys.control.systems.process_system import ProcessSystem
 
@@ -49,7 +49,7 @@ grep -hs -e ^Rss -e ^VmHWM $statuses
 _SIZE: Final = f"""\
 control=$1/{CONTROL.decode()}
 [ -e "$control" ] || exec du -skx "$@"
-{{ printf '{{"do": "status"}}' >&3 && exec {_READ_ANSWER}; }} 3<>"$control"
+{{ printf '{{"do": "status"}}' >&3 && exec {READ_ANSWER}; }} 3<>"$control"
 """
 
 
@@ -60,9 +60,9 @@ def measure(part: ProcessSystem, node: str) -> dict[str, int]:
     if isinstance(part, KeepsData):
         folders = [str(PurePosixPath(env.home(node), part.data_dir(node)))]
     if supervisor_of(env, part.process_name).origin is not Origin.INSTALLED:
-        container = cast("Programs", env)._programs[node].container
+        container = cast("Programs", env).programs[node].container
         return _of_container(container, folders or _volumes(container, env.log_dir(node)))
-    find = f'{process._probe(env, node, part.process_name)}\nprobe\n[ "$state" != dead ] || exit'
+    find = f'{process.probe(env, node, part.process_name)}\nprobe\n[ "$state" != dead ] || exit'
     return _parsed(env.run(node, _script(find, folders), timeout_s=_WITHIN_S).out)
 
 
@@ -72,7 +72,7 @@ def _of_container(container: Any, folders: Sequence[str]) -> dict[str, int]:
         return {}
     if _is_visible(pid, container.id):
         inside = [f"/proc/{pid}/root{folder}" for folder in folders]
-        return _parsed(run_script(_script(f"{process._PROBE}\npid={pid}", inside), _WITHIN_S).out)
+        return _parsed(run_script(_script(f"{process.PROBE}\npid={pid}", inside), _WITHIN_S).out)
     stats = api.stats(container.id, stream=False, one_shot=True)
     memory = stats["memory_stats"]["stats"]
     names = ("anon", "file_mapped", "total_rss", "total_mapped_file")  # cgroup v2 and v1

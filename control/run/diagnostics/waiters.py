@@ -54,7 +54,7 @@ def _of_simulated(system: ProcessSystem, node: str) -> list[Waiter]:
     from labrys.control.sim.base_environment import simulated
     from labrys.control.store.files.inspection import Wait
 
-    threads = simulated(system.env).machines[node]._inspect().threads
+    threads = simulated(system.env).machines[node].inspect().threads
     working = {
         frame
         for thread in threads

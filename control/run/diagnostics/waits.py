@@ -41,7 +41,7 @@ def waits_of(
             why = str(error) if isinstance(error, LabrysError) else in_words(error)
             lines = [f"not known: {why}"]
         if system._speaks_lines:  # it needs no port
-            lines = [line for line in lines if not line.endswith(node_waits._NO_PORT)]
+            lines = [line for line in lines if not line.endswith(node_waits.NO_PORT)]
         more = [f"... {len(lines) - _LINES_MAX} more lines"] * (len(lines) > _LINES_MAX)
         return tuple(line[:_CHARS_MAX] for line in (*lines[:_LINES_MAX], *more))
 
@@ -73,13 +73,13 @@ def run_node_waits(system: ProcessSystem, node: str, *words: str) -> list[str]:
 def _of_simulated(system: ProcessSystem, node: str) -> Iterator[str]:
     from labrys.control.sim.base_environment import simulated
 
-    seen = simulated(system.env).machines[node]._inspect()
+    seen = simulated(system.env).machines[node].inspect()
     if not seen.threads:
         yield f"it {seen.state}"
     yield from node_waits.thread_lines(
         (_NUMBERED.sub(r"\1", each.name), _doing(each)) for each in seen.threads
     )
-    yield from seen.connections or [f"no socket: {node_waits._NO_PORT}"]
+    yield from seen.connections or [f"no socket: {node_waits.NO_PORT}"]
 
 
 def own_calls(thread: "Thread") -> list["Frame"]:

@@ -44,7 +44,7 @@ class Observed(NamedTuple):
 def find_deadlock(scenario: Scenario, history: LongHistory, cluster: Observed) -> dict[str, str]:
     """Return what is wrong with each deadlocked node. Call it after the last recorded operation."""
     workload = scenario.workload
-    if not may_have_hang(history._since_phase(FINAL), scenario.declared.promise):
+    if not may_have_hang(history.since_phase(FINAL), scenario.declared.promise):
         return {}
     hang = find_hang(
         ((each, history.phases.of(each.call)) for each in history.operations()),

@@ -131,7 +131,7 @@ class FinalReads:
         silent = {} if self._may_be_followers(after) else after.silent()
         failed = [one.invoke for one in silent.values()]
         if not failed and (unread := {*after.unread()}):
-            last = {one.key: one for one in self._recorded()._of_phase(FINAL) if one.key in unread}
+            last = {one.key: one for one in self._recorded().of_phase(FINAL) if one.key in unread}
             failed = [one.invoke for one in last.values() if not one.is_ok][:_PROBES_MAX]
         probes: dict[str, list[Op]] = {}
         for op in filter(self._can_repeat, failed):
@@ -140,7 +140,7 @@ class FinalReads:
 
     def _may_be_followers(self, after: AfterHeal) -> bool:
         """Whether silent nodes may be followers: a list of operations need not show that."""
-        return bool(self._spec.follow_leader and self._spec._is_listed and after.answering)
+        return bool(self._spec.follow_leader and self._spec.is_listed and after.answering)
 
     def _write(self, within_s: float, without: Collection[str]) -> AfterHeal | None:
         """Perform the final writes, unless a key or a node could not be read.
@@ -171,7 +171,7 @@ class FinalReads:
         if needs_only_keys(self._workload, self._scenario.options):
             recorded = (generator.template("read", key=key) for key in self._recap().used_keys())
         elif begins_at_checkpoint(self._workload):
-            recorded = self._recorded()._since(self._recap().last_checkpoint())
+            recorded = self._recorded().since(self._recap().last_checkpoint())
         else:
             recorded = self._recorded().ops
         wanted = {*keys}

@@ -19,7 +19,7 @@ from msgspec.structs import replace
 from labrys.checkers.history import PHASE, Operation
 from labrys.checkers.long.long_history import LongHistory
 from labrys.checkers.op import Op, OpType
-from labrys.checkers.run.errors import _CLIENT_STARTS, error_code
+from labrys.checkers.run.errors import CLIENT_STARTS, error_code
 from labrys.checkers.run.facts.after_heal import AfterHeal
 from labrys.checkers.support.final_phases import FINAL_WRITES, REREADS
 from labrys.control.clients.interpreter import Interpreter
@@ -215,7 +215,7 @@ class _Write(Generator, frozen=True):
     def update(self, ctx: Context, event: Op) -> Generator:
         if not self.is_open or not event.is_client or event.type is OpType.INVOKE:
             return self
-        if event.type is OpType.FAIL and error_code(event) == _CLIENT_STARTS:
+        if event.type is OpType.FAIL and error_code(event) == CLIENT_STARTS:
             return _write_at(self.write.node, self.draw) or DONE
         return DONE
 

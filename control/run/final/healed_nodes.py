@@ -79,7 +79,7 @@ class HealedNodes:
 
     def timers(self) -> dict[str, Any]:
         """Return what the simulator has learned about the timers of the programs."""
-        return self._deployment.stage._timers()
+        return self._deployment.stage.timers()
 
     def waiters(self) -> list[Waiter]:
         """Return the threads that wait for another thread without a deadline."""

@@ -30,7 +30,7 @@ from labrys.control.systems.process_system import ProcessSystem
 from labrys.control.systems.roles.stack import Stack
 from labrys.workloads.promises.final_phase import FinalPhase, OnlyConditions
 from labrys.workloads.promises.planner import Planning
-from labrys.workloads.promises.workload import _FINAL_NUMBERS, PromiseWorkload
+from labrys.workloads.promises.workload import FINAL_NUMBERS, PromiseWorkload
 
 _EVENTS_MAX: Final = 10_000
 """If time must not be skipped and nothing works in the background, the wait for late changes ends
@@ -152,7 +152,7 @@ class MarkedChecks:
         before, system = self._final_reads(), self._scenario.system
         wait_s = max(LATE_S, self._scenario.options.eventually_within_s)
         wait_s += self._began_s - patience.now_s
-        if Age._is_survived_by(system):
+        if Age.is_survived_by(system):
             patience.pass_time(wait_s, is_forced=False)
         else:
             has_background = has_background_work(system, self._promise)
@@ -170,7 +170,7 @@ class MarkedChecks:
             # A job that runs again may still finish, so its condition gets the usual time.
             ops = (op for op in self._recorded() if op.key in undone)
             options, marks = self._scenario.options, self._workload.marks
-            within_s, first = options.eventually_within_s, options.unique_from + _FINAL_NUMBERS
+            within_s, first = options.eventually_within_s, options.unique_from + FINAL_NUMBERS
             self._check(OnlyConditions(self._promise, marks, within_s, ops, first))
 
     def _is_undone(self, changed: Operation) -> bool:
@@ -183,7 +183,7 @@ class MarkedChecks:
         self.finish(planner)
 
     def _final_reads(self) -> dict[Call, Operation]:
-        return last_reads(self._promise, self._recorded()._of_phase(FINAL))
+        return last_reads(self._promise, self._recorded().of_phase(FINAL))
 
     def _unchanged_keys(self, keys: Collection[str | None]) -> set[str | None]:
         """Return those `keys` that have final reads, all of which still give the same answers."""

@@ -11,7 +11,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from labrys.control.environments.process import State
-from labrys.control.errors import _NotHealthyError
+from labrys.control.errors import NotHealthyError
 from labrys.control.judging.rules.remarks import (
     LIMIT_NAMES,
     Awaited,
@@ -211,7 +211,7 @@ class Patience(Waiting):
             began_s = self._began_s[awaited]
         if awaited is Awaited.RECOVERY:
             # A service that only comes back when TCP gives up has hung.
-            ends_s = self.now_s - began_s + self._stage._retransmits_for_s() - _BEFORE_TCP_S
+            ends_s = self.now_s - began_s + self._stage.retransmits_for_s() - _BEFORE_TCP_S
             limit = limit._replace(allowed_s=min(limit.allowed_s, max(ends_s, LATE_S)))
         must_not_skip = awaited is Awaited.RECOVERY and self._has_quorum_role
         if self.hurries():
@@ -251,7 +251,7 @@ class Patience(Waiting):
             self._outlast_unhealthy(part, part.nodes, Awaited.START_UP)
         try:
             return part.await_healthy(timeout_s, give_up=self._give_up)
-        except _NotHealthyError as error:
+        except NotHealthyError as error:
             if wait := self.failed.get(Awaited.START_UP):
                 error.add_note(f"it was still not healthy after {duration_text(wait.waited_s)}")
             raise
@@ -261,7 +261,7 @@ class Patience(Waiting):
         for _ in parts_of(system):
             try:
                 return system.await_healthy(timeout_s, give_up=self._give_up)
-            except _NotHealthyError as error:
+            except NotHealthyError as error:
                 if not self._outlast_unhealthy(system, error.nodes, Awaited.RECOVERY):
                     if self._give_up():
                         return False
@@ -279,11 +279,11 @@ class Patience(Waiting):
 
     def idle(self, seconds: float, events_max: float) -> None:
         """Let simulated time pass without skipping any, but only for this many events."""
-        self._stage._idle(seconds, events_max)
+        self._stage.idle(seconds, events_max)
 
     def pass_time(self, seconds: float, *, is_forced: bool = True) -> None:
         """Let simulated time pass at a bounded cost; see `Passage.idle`."""
-        rest_s = seconds - self._stage._idle(seconds, _UNSKIPPED_EVENTS)
+        rest_s = seconds - self._stage.idle(seconds, _UNSKIPPED_EVENTS)
         if rest_s > 0 and (
             skipped_ns := self._passage.idle(round(rest_s * 1e9), is_forced=is_forced)
         ):
@@ -324,7 +324,7 @@ class Patience(Waiting):
             waited_s = self.now_s - began_s
             pause_s = max(_PAUSE_MIN_S, min(waited_s * _PAUSE_SHARE, limit_s - waited_s))
             events_max = math.inf if waited_s < LATE_S else _IDLE_EVENTS
-            passed_s = self._stage._idle(pause_s, events_max)
+            passed_s = self._stage.idle(pause_s, events_max)
             is_last = passed_s < pause_s or waited_s + pause_s >= limit_s
             if (is_over := attempt(is_last)) or is_last:
                 return is_over

@@ -7,7 +7,7 @@ from typing import Final
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.logs.excuses import clocks_caught_up_ns
 from labrys.checkers.run.liveness import NotRecovered
-from labrys.control.errors import ClusterError, _NotHealthyError, _RefusedUndoError
+from labrys.control.errors import ClusterError, NotHealthyError, RefusedUndoError
 from labrys.control.judging.rules.remarks import Awaited
 from labrys.control.run.deployment.supervision import Supervision
 from labrys.control.run.diagnostics.doubts import Ticker, doubts_of_nodes
@@ -28,7 +28,7 @@ def refusal_of(heal: Callable[[], object]) -> ExceptionGroup[Exception] | None:
     try:
         heal()
     except ExceptionGroup as errors:
-        if not all(isinstance(error, _RefusedUndoError) for error in errors.exceptions):
+        if not all(isinstance(error, RefusedUndoError) for error in errors.exceptions):
             raise
         return errors
     return None
@@ -118,7 +118,7 @@ class Recovery:
                 if not is_well:
                     self._start_dead(then_s)
                 is_well = self._await_healthy(system, then_s)
-        except _NotHealthyError as error:
+        except NotHealthyError as error:
             self.has_failed(error.nodes, logs=error.logs)
             self.refusal = refusal
             return False

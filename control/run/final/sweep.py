@@ -4,7 +4,7 @@ from collections import deque
 from collections.abc import Callable, Iterator
 
 from labrys.checkers.op import Op, OpType
-from labrys.checkers.run.errors import _example, error_code
+from labrys.checkers.run.errors import error_code, example
 from labrys.workloads.generator import PENDING, Pending, assign
 from labrys.workloads.generator.context import Context
 from labrys.workloads.keyed_workload import FINAL_RETRY_S
@@ -29,7 +29,7 @@ class Sweep:
         """After the sweep: its last error, if it has left operations unanswered."""
         if not self.unanswered or (failure := self._last_failure) is None:
             return None
-        return f"{error_code(failure)}{' '.join(_example(failure).split())}"
+        return f"{error_code(failure)}{' '.join(example(failure).split())}"
 
     def next(self, ctx: Context) -> Op | Pending | None:
         """See `Planner`."""

@@ -9,7 +9,7 @@ import msgspec
 from labrys.checkers.history import Operation
 from labrys.checkers.op import Op
 from labrys.checkers.promises.promise import READS, WRITES, Kind, Promise
-from labrys.checkers.run.errors import _message, error_code
+from labrys.checkers.run.errors import error_code, error_message
 from labrys.checkers.text import json_text
 from labrys.checkers.wording import ended
 from labrys.control.clients.interpreter import Interpreter
@@ -96,7 +96,7 @@ def last_reads(promise: Promise, operations: Iterable[Operation]) -> dict[Call, 
 def outcomes(operation: Operation) -> tuple[Any, ...]:
     """Return how a call ended, first roughly and then exactly, without the name of its object."""
     end = ended(operation)
-    text = json_text(end.value) if operation.is_ok else _message(end)
+    text = json_text(end.value) if operation.is_ok else error_message(end)
     if operation.key is not None:
         text = without_key(text, operation.key)
     rough = "ok" if operation.is_ok else (error_code(end), _line(text))

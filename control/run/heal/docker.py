@@ -43,7 +43,7 @@ class Healed(msgspec.Struct, frozen=True):
     def may_stand(self, run: RunDirectory) -> bool:
         """Whether nodes of a run may still exist. Those in netns end with their run."""
         if self.standing is None:
-            return not run.has_spec or backend_of(run._spec_unchecked().env).uses_docker
+            return not run.has_spec or backend_of(run.spec_unchecked().env).uses_docker
         return str(run.path.resolve()) in self.standing
 
 
@@ -141,7 +141,7 @@ def _leftovers(client: docker.DockerClient) -> list[_Leftover]:
             labels.get(name, "") for name in (engine.RUN, ownership.OWNER, ownership.PROCESS_TABLE)
         )
         if key not in found:
-            is_gone = engine._is_controller_gone(client, labels)
+            is_gone = engine.is_controller_gone(client, labels)
             found[key] = _Leftover(labels, is_controller_gone=is_gone)
         return found[key]
 

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from labrys.control.environments.base import Environment
 from labrys.control.nemesis.ledger import in_force, read_ledger
-from labrys.control.nemesis.nemesis import _NEWER, PACKAGES
+from labrys.control.nemesis.nemesis import NEWER, PACKAGES
 from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems.registry import faults_in_file_of
@@ -17,7 +17,7 @@ def undo_own(run: RunDirectory, env: Environment) -> Callable[[str], None]:
     Only faults in the system's file need that: labrys' own end with the processes and rules that it
     removes anyway.
     """
-    kinds = {event.kind for event in in_force(read_ledger(run.ledger))} - (PACKAGES.keys() - _NEWER)
+    kinds = {event.kind for event in in_force(read_ledger(run.ledger))} - (PACKAGES.keys() - NEWER)
     if not kinds:
         return lambda node: None
     spec = run.spec()

@@ -17,7 +17,7 @@ from labrys.checkers import kinds
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import History
-from labrys.checkers.logs.by_role import _STARTS_WITHIN_MS
+from labrys.checkers.logs.by_role import STARTS_WITHIN_MS
 from labrys.checkers.logs.checker import LogPatterns
 from labrys.checkers.logs.excerpt import excerpt
 from labrys.checkers.logs.excuses import Excuses
@@ -98,7 +98,7 @@ class _Node:
         self.part = part
         self.logs: dict[str, _Log] = {}
         self.has_news = False
-        self._readers = [each._of_node(name)._reader for each in checkers]
+        self._readers = [each.of_node(name).reader for each in checkers]
         self._supervisor = supervisor_of(part.env, part.process_name)
         self._copies = copies
 
@@ -219,15 +219,15 @@ class CrashWatch:
         ends = [read_end(line) for line in output if line.startswith(ENDED)]
         # Only the whole history shows whether a role that it needs was back by then.
         may_lack_role = len(parts_of(self._stage.system)) > 1 and any(
-            end.life != 1 and (end.age_ms or 0) <= _STARTS_WITHIN_MS for end in ends
+            end.life != 1 and (end.age_ms or 0) <= STARTS_WITHIN_MS for end in ends
         )
         if may_lack_role or STARTED not in output:
             return
         evidence = Evidence(
             faults,
             logs={node.name: output},
-            _started_at=self._stage.started_at,
-            _log_files={node.name: files},
+            started_at=self._stage.started_at,
+            log_files={node.name: files},
         )
         may_be_leaving = part.harmless_exit_codes or part.harmless_exit_logs
         for checker in checkers:

@@ -103,7 +103,7 @@ class LogFiles:
         with file.open("rb") as content:
             content.seek(-_KEPT_BYTES, os.SEEK_END)
             last_lines = sum(1 for _ in content)
-        readers = [each._of_node(node)._reader for each in log_checkers(self._system)]
+        readers = [each.of_node(node).reader for each in log_checkers(self._system)]
         shorter = file.with_name(f".{file.name}")
         with shorter.open("w", encoding="utf-8") as out:
             out.writelines(f"{line}\n" for line in excerpt(LogLines([file]), readers, last_lines))

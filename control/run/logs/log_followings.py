@@ -36,7 +36,7 @@ class OnNode:
     def __init__(self, part: ProcessSystem, node: str, patterns: Sequence[str]) -> None:
         self._env = env = part.env
         self._node = node
-        self._control = f"{env.home(node)}/{process._FOLLOWER}"
+        self._control = f"{env.home(node)}/{process.FOLLOWER}"
         life_file = f"{process.pid_file(env, node, part.process_name)}.life"
         words = (f"{env.log_dir(node)}/{FOLDER}", life_file, self._control, json.dumps(MARKS))
         argv = [env.python(node), "-I", "-S", "-c", source_of(node_logs, *node_logs.NEEDS), *words]
@@ -92,9 +92,9 @@ class Simulated:
             self._now,
             MARKS,
             keeps_open=False,
-            line_start=lambda: env._line_start(env.world.now_ns // 10**6),
+            line_start=lambda: env.line_start(env.world.now_ns // 10**6),
         )
-        if not machine._lives:  # `install` may have written to them.
+        if not machine.lives:  # `install` may have written to them.
             folders = ((each, machine.written_folder(each.parent)) for each in self._patterns)
             self._follower.skip(f"{at}/{it.name}" for it, at in folders if at and it.is_absolute())
         machine.on_turn = self._follower.look
@@ -105,7 +105,7 @@ class Simulated:
         return self._follower.matched
 
     def _now(self) -> tuple[int, bool]:
-        return self._machine._lives, self._machine.process is None
+        return self._machine.lives, self._machine.process is None
 
     def _real_patterns(self) -> list[str]:
         """Return the patterns as labrys sees them. Links in them may change with each process."""

@@ -164,7 +164,7 @@ class BesideContainer(OnNode):
     def catch_up(self, *, is_starting: bool) -> None:
         """See `LogReader`."""
         life = self._supervisor.life(self._node).number
-        process._let_follower_catch_up(
+        process.let_follower_catch_up(
             self._env, self._node, self._name, life, is_starting=is_starting
         )
 

@@ -92,9 +92,9 @@ class Capacity:
     def warn_before_start(self) -> None:
         """Say how long a test can run if its whole history will not fit into the check's memory."""
         spec, checker = self._scenario.spec, self._checker
-        if not isinstance(checker, Transactions) or checker.is_divisible or spec._is_listed:
+        if not isinstance(checker, Transactions) or checker.is_divisible or spec.is_listed:
             return
-        room_mib = min(spec.check_memory - memory.resident_mib(), memory._free_mib())
+        room_mib = min(spec.check_memory - memory.resident_mib(), memory.memory_left_mib())
         count = max(0, room_mib * memory.MIB - _MEMORY_RESERVE) / _TRANSACTION_BYTES
         rate = _FULL_RATE if spec.rate == "max" else spec.rate
         if rate * spec.time_limit <= count or not count:
@@ -128,7 +128,9 @@ class Capacity:
         objects = 0 if promise is None else events / 2 / self._scenario.options.ops_per_key
         free = {
             self._disk: shutil.disk_usage(self._folder).free - text_bytes * _SCRATCH_SHARE,
-            self._memory: memory._free_mib() * memory.MIB - check_bytes - objects * _OBJECT_BYTES,
+            self._memory: memory.memory_left_mib() * memory.MIB
+            - check_bytes
+            - objects * _OBJECT_BYTES,
         }
         if check_bytes:  # The limit is for the whole process.
             left_mib = spec.check_memory - memory.resident_mib()

@@ -72,17 +72,17 @@ class LiveChecks:
             return
         onlooker.see(op)
         if op.process == NEMESIS and isinstance(self._scenario.workload, PromiseWorkload):
-            onlooker._look_now()  # Each episode has its own objects, so this costs little.
+            onlooker.look_now()  # Each episode has its own objects, so this costs little.
         has_restarts = self._deployment.supervisor.restarts
-        if has_restarts and onlooker._is_open and op.is_client and (crash := self._crashes.look()):
-            onlooker._convict_crash(crash)
+        if has_restarts and onlooker.is_open and op.is_client and (crash := self._crashes.look()):
+            onlooker.convict_crash(crash)
         if starts_expiry(self._scenario, op):
             onlooker.close()
 
     def look_now(self) -> None:
         """Judge the new operations, instead of waiting until there are enough of them."""
         if self._onlooker is not None:
-            self._onlooker._look_now()
+            self._onlooker.look_now()
 
     def close(self) -> None:
         """Stop checking."""
@@ -93,7 +93,7 @@ class LiveChecks:
     def allow_final_reads(self) -> None:
         """Stop checking, and let the run go on if reads can tell a loss from a stale read."""
         self.close()
-        if self._onlooker is not None and self._onlooker._calls_for_reads:
+        if self._onlooker is not None and self._onlooker.calls_for_reads:
             self._stop.withdraw(Reason.VIOLATION)
 
     def excuse(self, checkers: Mapping[str, CheckResult]) -> str | None:

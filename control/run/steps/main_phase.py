@@ -70,14 +70,14 @@ class MainPhase:
             record=recording.record,
             nemesis=nemesis.invoke,
             stop=stop,
-            nemesis_timeout_s=nemesis._within_s,
-            is_held=nemesis._holds_clients,
+            nemesis_timeout_s=nemesis.within_s,
+            is_held=nemesis.holds_clients,
             flush=recording.flush if stage.is_real else None,
         )
 
     def load(self) -> Load | None:
         """Return the load of the phase that was just played, unless `--rate` had no effect."""
-        spec, used = self._scenario.spec, self.interpreter._used
+        spec, used = self._scenario.spec, self.interpreter.used
         has_rate = spec.operations is None and spec.moves is None
         return Load.of(spec.rate, used) if has_rate and used and used.seconds else None
 
@@ -129,13 +129,13 @@ class MainPhase:
                 nodes,
                 deployment.system,
                 deployment.nemesis,
-                Wiring(self._client, margin_s, record, self.interpreter._context),
+                Wiring(self._client, margin_s, record, self.interpreter.context),
                 started_ns=self._started_ns(),
                 dead_after_s=self._dead_after_s(),
                 is_stopped=lambda: self._stop.is_set() or bool(gates and gates.failure),
                 is_supervised=deployment.supervisor.is_watched,
             ).play(timing.moves, look_now)
-        self.interpreter._context = played.context  # no process that has been retired may come back
+        self.interpreter.context = played.context  # no process that has been retired may come back
         return [*played.nemesis_errors, *([gates.failure] if gates and gates.failure else [])]
 
     def _generator(self) -> Generator:
@@ -143,7 +143,7 @@ class MainPhase:
         scheduled = self._scheduled()
         if not (kinds := commands.kinds_in(self._scenario.spec.faults)):
             return scheduled
-        sender = self._deployment.nemesis._commands(kinds)
+        sender = self._deployment.nemesis.commands(kinds)
         return commands.WithCommands.of(scheduled, sender, self._recording.is_write)
 
     def _scheduled(self) -> Generator:
@@ -173,18 +173,18 @@ class MainPhase:
         spec, nemesis = self._scenario.spec, self._deployment.nemesis
         is_real = self._deployment.stage.is_real
         has_times = type(self._scenario.timing) in (FixedTimes, Listed) and spec.fault_kinds
-        if not has_times or (spec._is_listed and not is_real):
+        if not has_times or (spec.is_listed and not is_real):
             return None
         steps = listed_steps(spec.fault_plan)
-        is_elastic = is_real and bool(steps) and not spec._is_listed
+        is_elastic = is_real and bool(steps) and not spec.is_listed
         if is_real and not spec.fault_plan:
             steps = first_steps(nemesis.generator(spec.timetable))
-        retries = Retries(lambda: nemesis._active.missed, is_for_each=is_elastic)
+        retries = Retries(lambda: nemesis.active.missed, is_for_each=is_elastic)
         return Owed(
-            nemesis._by_f,
+            nemesis.by_f,
             steps,
             round(spec.time_limit * 1e9),
-            None if spec._is_listed else retries,
+            None if spec.is_listed else retries,
             keeps_gaps=is_elastic,
         )
 

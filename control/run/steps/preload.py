@@ -25,7 +25,7 @@ from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import stream
 from labrys.workloads import generator
 from labrys.workloads.builtin.read_write import READ_WRITE
-from labrys.workloads.eventual.workload import _CONVERGE_S
+from labrys.workloads.eventual.workload import CONVERGE_S
 from labrys.workloads.promises.planner import Planning
 
 _READS_MIN: Final = 1_000
@@ -149,7 +149,7 @@ class Preload:
         if (stated_s := getattr(options, "converge_s", None)) is not None:
             return float(stated_s)
         may_lag = scenario.system.allows_stale_reads or scenario.workload.level(options)
-        return _CONVERGE_S if may_lag else _LAG_S
+        return CONVERGE_S if may_lag else _LAG_S
 
     def _sweep(
         self,

@@ -6,7 +6,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from labrys.checkers.history import _FAIL, _INFO, _OK, PHASE
+from labrys.checkers.history import FAIL, INFO, OK, PHASE
 from labrys.checkers.long.long_history import LongHistory
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.control.judging.rules.remarks import LOG, Remark
@@ -40,15 +40,13 @@ class Recording:
         self._journal = journal
         self._stop = stop
         self._watch = watch
-        may_pack = deployment.scenario.spec._is_flat_out
+        may_pack = deployment.scenario.spec.is_flat_out
         faults = partial(read_ledger, directory.ledger)
         self.recap = Recap(deployment.scenario, faults)
         see = self.recap.see
         self._recorder = Recorder(path, is_prompt=False, may_pack=may_pack, see_line=see)
         self._capacity = (
-            Capacity(
-                deployment.scenario, path.parent, self._recorder._text_bytes, journal.say, stop
-            )
+            Capacity(deployment.scenario, path.parent, self._recorder.text_bytes, journal.say, stop)
             if self._stage.is_real
             else None
         )
@@ -66,11 +64,11 @@ class Recording:
         recorded = self._append(op, is_write=is_write)
         if (leader := self._system._observed_leader) is not None:
             leader.see(recorded, is_write=is_write)
-        if op.type in (_OK, _FAIL, _INFO) and op.is_client:
+        if op.type in (OK, FAIL, INFO) and op.is_client:
             if is_write:
-                self._stage._note_write(has_succeeded=op.type is _OK)
+                self._stage.note_write(has_succeeded=op.type is OK)
             elif self._promise and self._promise.is_condition(op.f):
-                self._stage._note_job(is_done=op.type is _OK)
+                self._stage.note_job(is_done=op.type is OK)
         return recorded
 
     def flush(self) -> None:
@@ -100,7 +98,7 @@ class Recording:
 
     def so_far(self) -> LongHistory:
         """Return the history as the clients saw it."""
-        return self._recorder._recorded()
+        return self._recorder.recorded()
 
     def close(self) -> None:
         """Write the rest of the history. A full disk is an error of the run."""
@@ -110,7 +108,7 @@ class Recording:
         if rest:
             self._journal.failures.append(
                 f"{self._path}: {full}: the last {len(rest.splitlines())} operations "
-                f"{_saved_elsewhere(rest, self._recorder._plain_path)}"
+                f"{_saved_elsewhere(rest, self._recorder.plain_path)}"
             )
         elif full:
             self._journal.failures.append(
@@ -123,8 +121,8 @@ class Recording:
         if self._recorder.failure is not None or (not is_client and self._stage.is_real):
             self.flush()
         if is_client:
-            self.failed_count += op.type in (_FAIL, _INFO)
-            self._nemesis._see(recorded, is_write=is_write)
+            self.failed_count += op.type in (FAIL, INFO)
+            self._nemesis.see(recorded, is_write=is_write)
         if self._capacity is not None:
             self._capacity.see(recorded)
         self._watch(recorded)

@@ -18,7 +18,7 @@ from labrys.checkers.run.liveness import NotRecovered
 from labrys.checkers.verdict import CheckResult
 from labrys.control.base.temporary import temporary_folder
 from labrys.control.judging import judge
-from labrys.control.nemesis.ledger import _read_losses, read_ledger
+from labrys.control.nemesis.ledger import read_ledger, read_losses
 from labrys.control.run.deployment.deployment import Deployment
 from labrys.control.run.final.final_phase import Ending
 from labrys.control.run.steps.journal import Journal
@@ -93,10 +93,10 @@ class Judging:
             history = stored_history(unmasked(directory.path / HISTORY))
             roles = read_roles(directory.path)
             of_history = partial(
-                judge.judge_run, scenario, history, _roles=roles, say=self._journal.say
+                judge.judge_run, scenario, history, roles=roles, say=self._journal.say
             )
         else:
-            history = directory._history_with_calls()
+            history = directory.history_with_calls()
             of_history = partial(judge.judge_test, scenario, of_script, history)
         checkers = of_history(
             budget=self.limits(),
@@ -106,10 +106,10 @@ class Judging:
             end_states=ending.end_states,
             started_at=self._started_at,
             not_recovered=ending.not_recovered,
-            losses=_read_losses(directory.ledger),
+            losses=read_losses(directory.ledger),
             preloaded=ending.preloaded,
-            _service_logs=directory._service_logs(),
-            _log_files=read_log_files(directory.path),
+            service_logs=directory.service_logs(),
+            log_files=read_log_files(directory.path),
         )
         return checkers, history
 

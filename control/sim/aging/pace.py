@@ -119,8 +119,8 @@ class Pace:
 
     def _look_at_timers(self, machine: Any, *, learns: bool) -> None:
         now_ns, before = machine.clock.now_ns(), self._timers[machine.name]
-        known, deadlines = sorted(before), sorted(machine._deadlines_ns())
-        if deadlines or not machine._is_busy():  # A busy process shows none of its timers.
+        known, deadlines = sorted(before), sorted(machine.deadlines_ns())
+        if deadlines or not machine.is_busy():  # A busy process shows none of its timers.
             Job.of(machine).look(now_ns, deadlines)
         timers = self._timers[machine.name] = {}
         new = []
@@ -152,8 +152,8 @@ class Pace:
         for sockets in filter(None, (each.sockets for each in self._machines)):
             for connection in sockets.connections.values():
                 (caller, _), (server, _) = connection.ends
-                if caller is sockets and not (connection._is_answered or connection.is_broken):
-                    yield (connection, connection._responses), (caller.name, server.name)
+                if caller is sockets and not (connection.is_answered or connection.is_broken):
+                    yield (connection, connection.responses), (caller.name, server.name)
 
 
 def _at_full_length(cancelled: _Timer, new: Sequence[_Timer]) -> _Timer:

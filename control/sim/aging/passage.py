@@ -85,7 +85,7 @@ class Passage:
         self._began_ns = self._world.now_ns
         self._skipped_ns = self._steps = self._events = self._visits = self._job_ticks = 0
         self._hops: list[tuple[int, int]] = []
-        self._machines = env._all_machines()
+        self._machines = env.all_machines()
         self._pace = Pace(self._machines)
         running = (each for each in env.machines.values() if each.process is not None)
         self._stops = Stops({-each._uptime_ns() for each in running})
@@ -184,11 +184,11 @@ class Passage:
         A watchdog that polls the heartbeats of its workers shows no deadline. It would replace
         them after each long step, which is slow, and no worker would ever grow old.
         """
-        kills, before_ns = self._world._kills_by_programs, self._skipped_ns
+        kills, before_ns = self._world.kills_by_programs, self._skipped_ns
         wanted_ns = max(_STEP_MIN_NS, self._now_ns // STEP_SHARE)
         self._step(until_ns, int(min(wanted_ns, self._step_max_ns)))
         shorter_ns = (self._skipped_ns - before_ns) * _WATCHDOG_SHARE
-        if self._world._kills_by_programs > kills and shorter_ns >= _WATCHDOG_STEP_MIN_NS:
+        if self._world.kills_by_programs > kills and shorter_ns >= _WATCHDOG_STEP_MIN_NS:
             self._step_max_ns = min(self._step_max_ns, shorter_ns)
 
     def _visit(self, stop: Stop) -> None:
@@ -248,7 +248,7 @@ class Passage:
             min(wanted_ns, self._pace.limit_ns(self._now_ns) if is_careful else math.inf)
         )
         # What is under way takes time of the history, and may yet cancel the earliest deadline.
-        is_busy = any(each._is_busy() for each in self._machines)
+        is_busy = any(each.is_busy() for each in self._machines)
         step_ns = min(max(0 if is_busy else due_ns, allowed_ns, 0), until_ns - self._now_ns)
         tick_ns = self._pace.next_tick_ns() if is_careful else math.inf
         if self._job_ticks < _JOB_TICKS_MAX and (job_ns := self._pace.next_job_tick_ns()) < step_ns:
@@ -270,8 +270,8 @@ class Passage:
         names = {name for _, later in releases[1:] for name in later}
         held = {each: each.clock.now_ns() for each in self._machines if each.name in names}
         for machine in self._machines:
-            machine._skip(step_ns)
-        self._world._skipped_ns += step_ns
+            machine.skip(step_ns)
+        self._world.skipped_ns += step_ns
         self._skipped_ns += step_ns
         for machine, began_ns in held.items():
             machine._hold_timers(began_ns + releases[0][0], began_ns + step_ns)
@@ -289,16 +289,16 @@ class Passage:
     def _settle(self) -> None:
         """Let the programs run until nothing is under way, or until they have had enough time."""
         world, pause_ns = self._world, _MOMENT_NS
-        until_ns, planned = world.now_ns + _SETTLE_MAX_NS, world._planned
+        until_ns, planned = world.now_ns + _SETTLE_MAX_NS, world.planned
         while True:
             world.sleep(pause_ns / SECOND_NS)
             planned += 1  # The sleep itself is no event of the programs.
-            next_ns = world._next_ns() - world.now_ns
-            is_busy = next_ns <= _SOON_NS or any(each._is_busy() for each in self._machines)
+            next_ns = world.next_ns() - world.now_ns
+            is_busy = next_ns <= _SOON_NS or any(each.is_busy() for each in self._machines)
             if not is_busy or world.now_ns >= until_ns:
                 break
             pause_ns = int(min(next_ns, _SOON_NS)) + _MOMENT_NS
-        self._events += max(0, world._planned - planned)
+        self._events += max(0, world.planned - planned)
 
     def _next_deadlines(self) -> list[int]:
         return [self._deadline(each._next_wait_ns()) for each in self._env.machines.values()]
@@ -314,7 +314,7 @@ class Passage:
     def _note_stall(self, *, is_stalled: bool) -> None:
         """A step that passes deadlines looks like a stall, at which a watchdog may rightly exit."""
         for node in self._env.nodes:
-            during = self._env.machines[node]._during
+            during = self._env.machines[node].during
             (during.add if is_stalled else during.discard)(TIME_SKIP)
 
 

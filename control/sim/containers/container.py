@@ -94,7 +94,7 @@ class ContainerMachine(OwnMachine):
     @property
     def is_listening(self) -> bool:
         """Whether other machines can connect to one of its ports."""
-        ports = self.sockets._listeners.by_port.values() if self.sockets else ()
+        ports = self.sockets.bound_ports.by_port.values() if self.sockets else ()
         return any("0.0.0.0" in links.values() for links in ports)
 
     def is_unchanged(self, file: Path) -> bool:
@@ -106,7 +106,7 @@ class ContainerMachine(OwnMachine):
 
     def written_folder(self, folder: PurePosixPath) -> Path | None:
         """See `Layer`. Return None if there is no container yet, or a link leads out of the run."""
-        return self._followed(self.layer.written_folder(folder)) if self.is_created else None
+        return self.followed(self.layer.written_folder(folder)) if self.is_created else None
 
     def source_of(self, path: Path) -> Path | None:
         """Return the same path in the folder or image that its volume began with, if any."""
@@ -143,7 +143,7 @@ class ContainerMachine(OwnMachine):
         is_wanted = policy.after_failure if code else policy.after_success
         if is_wanted and not 0 < policy.attempts_max <= self._restarts:
             self._restarts += 1
-            doubled_ns = 0 if self._age_ms() >= _STABLE_MS else 2 * self._delay_ns
+            doubled_ns = 0 if self.age_ms() >= _STABLE_MS else 2 * self._delay_ns
             self._delay_ns = min(max(doubled_ns, _FIRST_DELAY_NS), _DELAY_MAX_NS)
             self._restart = self.world.timer(self.world.now_ns + self._delay_ns, self._start_again)
         self.on_exit()
@@ -186,7 +186,7 @@ class ContainerMachine(OwnMachine):
     def _facts(self, is_checked: bool) -> dict[str, Any]:
         """Return what the kernel is told in place of the usual."""
         service = self.service
-        assertions = assertion_variables(LOGS, self._lives) if self.is_node else {}
+        assertions = assertion_variables(LOGS, self.lives) if self.is_node else {}
         return {
             "node": service.hostname,
             "place": KERNEL_FILES,

@@ -10,7 +10,7 @@ from typing import Any
 
 from labrys.checkers.logs.marks import SET_UP
 from labrys.control.environments.backends import COMPOSE, DOCKER
-from labrys.control.environments.docker.containers.compose import _service_of
+from labrys.control.environments.docker.containers.compose import service_of_entry
 from labrys.control.environments.supervisor import Launch, Origin
 from labrys.control.sim.base_environment import LOG
 from labrys.control.sim.containers.container import ContainerMachine
@@ -113,17 +113,17 @@ class ComposeEnvironment(ContainersEnvironment):
     """The containers of a compose file. The first start of any node starts all of them."""
 
     _origin = Origin.GIVEN
-    _name_for_clients = COMPOSE.env
+    name_for_clients = COMPOSE.env
 
     def __init__(self, project: Project, ports: Mapping[str, int], *args: Any) -> None:
         """`ports` has the port for clients of each node for which the spec names one."""
         self._project, members = project, project.members
         addresses = {name: member.address for name, member in members.items()}
         super().__init__({**addresses, CLIENTS: project.gateway}, *args)
-        self._client_ports = dict(ports)
+        self.client_ports = dict(ports)
         self._start_up = StartUp(self.world, project, self._containers, self._say)
         self._has_begun = self._is_up = False
-        self._tcp._apart = {
+        self.tcp.apart = {
             (one, other)
             for one in members
             for other in members
@@ -141,7 +141,7 @@ class ComposeEnvironment(ContainersEnvironment):
         others = [
             each.key for each in mounts if isinstance(each, Volume) and each.key not in places
         ]
-        places |= places_of(others, self._zygote.root / VOLUMES)
+        places |= places_of(others, self.zygote.root / VOLUMES)
         for name, member in project.members.items():
             self._containers[name].create(member.service, places, self, self._native)
 
@@ -179,7 +179,7 @@ class ComposeEnvironment(ContainersEnvironment):
         return found
 
     def _name_in_record(self, service: Service) -> str:
-        return _service_of(service.entry)
+        return service_of_entry(service.entry)
 
     def shares_volumes(self, machine: str) -> bool:
         """See `Surroundings`."""
@@ -188,7 +188,7 @@ class ComposeEnvironment(ContainersEnvironment):
 
     def shares_network(self, machine: str) -> bool:
         """See `Surroundings`."""
-        return self._containers[machine].host in self._tcp._sharing
+        return self._containers[machine].host in self.tcp.sharing
 
     def collect_logs(self, node: str, into: Path) -> None:
         """See `OwnEnvironment`. The logs of the other services come with that of the first node."""
@@ -212,7 +212,7 @@ class ImageEnvironment(ContainersEnvironment):
     """The containers of a system with an `image`, which are created at their first start."""
 
     _origin = Origin.IMAGE
-    _name_for_clients = DOCKER.env
+    name_for_clients = DOCKER.env
 
     def _launch(self, machine: Any, launch: Launch) -> None:
         if not machine.is_created:

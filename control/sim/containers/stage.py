@@ -16,13 +16,13 @@ from labrys.control.spec.scenario.scenario import Scenario
 class ContainersStage(OwnStage):
     """Simulated containers."""
 
-    _env: ContainersEnvironment
+    own_env: ContainersEnvironment
 
     def _environment(self, scenario: Scenario, system_folder: Path) -> ContainersEnvironment:
         if (reason := requirements.obstacle()) is not None:
             raise MachineError(f"--env sim: containers cannot be simulated here: {reason}")
         spec, project = scenario.spec, scenario.project
-        args = self.world, spec.node_names, self.started_at, system_folder, self._guests, self._say
+        args = self.world, spec.node_names, self.started_at, system_folder, self.guests, self._say
         if project is None:
             return ImageEnvironment(None, *args)
         return ComposeEnvironment(
@@ -32,5 +32,5 @@ class ContainersStage(OwnStage):
     def versions(self) -> dict[str, str]:
         """See `Stage`."""
         return super().versions() | {
-            "settings and mounted files of the containers": self._env.checksum_of_services()
+            "settings and mounted files of the containers": self.own_env.checksum_of_services()
         }

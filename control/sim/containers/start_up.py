@@ -4,8 +4,8 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from labrys.checkers.logs.last_words import SEARCHED_LINES, last_words
-from labrys.control.environments.docker.containers.compose import _service_of
-from labrys.control.environments.docker.containers.jobs import _COMPLETED, ENDS_WITHIN_S
+from labrys.control.environments.docker.containers.compose import service_of_entry
+from labrys.control.environments.docker.containers.jobs import COMPLETED, ENDS_WITHIN_S
 from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import excerpt
 from labrys.control.errors import ClusterError
@@ -50,7 +50,7 @@ class StartUp:
                     f"{entry}: its container ended with exit code {machine.exit_code} before the "
                     f"test began{logged(machine)}"
                 )
-            _has_ended(machine, f"; to test without it, use --without {_service_of(entry)}")
+            _has_ended(machine, f"; to test without it, use --without {service_of_entry(entry)}")
 
     def assert_no_late_job(self) -> None:
         """Raise ClusterError if a service that was not waited for has finished its work since."""
@@ -59,7 +59,7 @@ class StartUp:
                 raise ClusterError(
                     f"compose: the job {machine.service.entry} ran during the test; to make the "
                     "clients wait for it, let a service depend on it with "
-                    f"`condition: {_COMPLETED}`"
+                    f"`condition: {COMPLETED}`"
                 )
 
     def _start_in_order(self) -> None:
@@ -75,7 +75,7 @@ class StartUp:
                 return
             if self._world.now_ns > until_ns:
                 awaited = (self._machines[n.machine] for needs in waiting.values() for n in needs)
-                late = next(machine for machine in awaited if machine._lives)
+                late = next(machine for machine in awaited if machine.lives)
                 raise ClusterError(
                     f"compose: other services have waited {NEEDS_WITHIN_S} s for "
                     f"{late.service.entry}{logged(late)}"
@@ -114,9 +114,9 @@ def logged(machine: ContainerMachine) -> str:
 
 def _is_met(machine: ContainerMachine, condition: str) -> bool:
     """Whether a condition of `depends_on` holds. Raises ClusterError if it never will."""
-    if not machine._lives or condition not in (_HEALTHY, _COMPLETED):
-        return bool(machine._lives)
-    if condition == _COMPLETED:
+    if not machine.lives or condition not in (_HEALTHY, COMPLETED):
+        return bool(machine.lives)
+    if condition == COMPLETED:
         return _has_ended(machine)
     entry, health = machine.service.entry, machine.health
     if health is None:

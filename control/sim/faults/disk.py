@@ -67,7 +67,7 @@ class SimLayer(Layer):
         """Restore the power of the disk, if it has none; return what was lost."""
         return self._machines.awake(node).restore_power(unsynced, seed)
 
-    def _root(self, node: str) -> str:
+    def root(self, node: str) -> str:
         return self._env.home(node)
 
 

@@ -127,7 +127,7 @@ class Changes:
         with path.open("r+b", buffering=0) as real:
             now = os.pread(real.fileno(), high - low, low).ljust(sizes.inside(facts.st_size), b"\0")
             file = self._redone(now, sizes)
-            file._is_size_lost = is_size_lost
+            file.is_size_lost = is_size_lost
             content, lost_bytes, is_torn = volume.surviving(file, unsynced, rng)
             os.pwrite(real.fileno(), content[: high - low], low)
             left = real.truncate(sizes.outside(len(content)))
@@ -165,7 +165,7 @@ class Changes:
         file.sync()
         for again in reversed(undone):
             if isinstance(again, _Commit):
-                file._commit_size()
+                file.commit_size()
             elif isinstance(again, _Flush):
                 if again.part is None:
                     (file.fail_to_sync if again.has_failed else file.sync)()

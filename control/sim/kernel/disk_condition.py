@@ -40,12 +40,12 @@ class DiskCondition(Condition):
         self.failed += not room
         return room
 
-    def _measure_with(self, taken_bytes: Callable[[], int]) -> None:
+    def measure_with(self, taken_bytes: Callable[[], int]) -> None:
         """Let a full disk get back the room of files that shrink or are removed from now on."""
         if self.mode == fuse.FULL:
             self._capacity_bytes, self._taken_bytes = taken_bytes() + self.room_bytes, taken_bytes
 
-    def _admit_write(self, room: Room, size: int, low: int, high: int) -> int:
+    def admit_write(self, room: Room, size: int, low: int, high: int) -> int:
         """Like `admit`, for a write to a file of this size; return how many of its bytes fit."""
         self.admit("append", 0)
         if self.mode != fuse.FULL:
@@ -58,7 +58,7 @@ class DiskCondition(Condition):
         self.room_bytes -= room.missing_bytes(size, low, end)
         return end - low
 
-    def _admit_reservation(self, room: Room, size: int, low: int, high: int) -> int:
+    def admit_reservation(self, room: Room, size: int, low: int, high: int) -> int:
         """The same for fallocate(2), which gets all or nothing."""
         self.admit("append", 0)
         if self.mode == fuse.FULL:

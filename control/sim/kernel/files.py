@@ -41,7 +41,7 @@ class Files:
         self.ignores_flushes = False
         self._home = home
         self._kept = home.with_suffix(".kept")
-        self._last = 0
+        self.last = 0
         """The number of the last change."""
         self._changes: defaultdict[int, Changes] = defaultdict(Changes)
         """By inode."""
@@ -55,15 +55,15 @@ class Files:
         """The number of the journal's running transaction."""
         self._metadata: defaultdict[int, Metadata] = defaultdict(Metadata)
         """By inode."""
-        self._rooms: defaultdict[int, Room] = defaultdict(Room)
+        self.rooms: defaultdict[int, Room] = defaultdict(Room)
         """By inode."""
         self._left: dict[int, tuple[int, int]] | None = {}
         """By inode: the fingerprints of changed files as a program left them; None: it runs."""
-        self._rule: str | None = None
+        self.rule: str | None = None
         """What makes names durable; None: no power failure is planned, so nobody looks."""
         self._names: Names | None = None
         self._paths: dict[int, Path] = {}
-        """By inode, as `_exists` last saw them."""
+        """By inode, as `exists` last saw them."""
 
     def upload(self, files: Mapping[str, bytes]) -> None:
         """Write files, by path below the home; they are durable."""
@@ -75,40 +75,40 @@ class Files:
             self._changes.pop(inode, None)
             self._jumps.pop(inode, None)
             self._metadata.pop(inode, None)
-            self._rooms.pop(inode, None)
+            self.rooms.pop(inode, None)
             if self._compared is not None:
                 self._compared[inode] = content
 
     def begin(self) -> None:
         """Note what is there before the start of a program whose files are compared."""
-        self._begin_life(None, compares=True)
+        self.begin_life(None, compares=True)
 
     def flush(self, inode: int, content: bytes, *, fails: bool = False) -> None:
         """Make the content of a file durable, or lose it: see `volume.File.fail_to_sync`."""
-        self._compare(inode, content)
-        self._end_flush(inode, self._begin_flush(inode), fails=fails)
+        self.compare(inode, content)
+        self.end_flush(inode, self.begin_flush(inode), fails=fails)
 
     def flush_all(self) -> None:
         """Make everything durable, but what a failed flush has lost."""
         self._compare_all()
         for changes in self._changes.values():
-            changes.flush(self._last, fails=False)
+            changes.flush(self.last, fails=False)
         self._forget_journal()
-        self._flush_names()
+        self.flush_names()
 
     def lose_unflushed(self, unsynced: str, seed: str) -> dict[str, Any]:
         """Leave what survives a power failure; return what was lost. No process may run."""
-        self._end_life()
+        self.end_life()
         self._settle()
         rng = random.Random(seed)
         facts = {"lost_names": 0, "lost_bytes": 0, "torn_files": 0}
-        if not self._last:
+        if not self.last:
             facts["never_written"] = 1
         losses: list[_losses.Loss] = []
         is_size_lost = False
         if self._names is not None:
             # The journal has either all changes of names and sizes since the last flush, or none.
-            has_journal = self._rule == volume.JOURNAL
+            has_journal = self.rule == volume.JOURNAL
             is_committed = unsynced == volume.KEEP or (
                 unsynced != volume.LOSE
                 and (rng.random() < 0.5 or (has_journal and unsynced == volume.ALWAYS_TEAR))
@@ -129,35 +129,35 @@ class Files:
                 facts["torn_files"] += is_torn
         self._changes.clear()
         self._forget_journal()
-        for room in self._rooms.values():
+        for room in self.rooms.values():
             room.fill_holes()
         return facts | _losses.listed([_losses.seen_from(str(self._home), one) for one in losses])
 
     # ---- for the machine and its process ------------------------------------------------------
 
-    def _keep_names(self, rule: str) -> None:
+    def keep_names(self, rule: str) -> None:
         """Set what makes names durable, one of `volume.NAMES`; see `_watch`."""
-        self._rule = rule
+        self.rule = rule
 
-    def _watch(self, data: Path | None) -> None:
+    def watch(self, data: Path | None) -> None:
         """Let the names below this folder be lost from now on, if a rule is set."""
-        if self._names is None and self._rule is not None and data is not None:
-            self._names = Names(data, self._kept, self._rule)
+        if self._names is None and self.rule is not None and data is not None:
+            self._names = Names(data, self._kept, self.rule)
 
-    def _flush_names(self) -> None:
+    def flush_names(self) -> None:
         if self._names is not None:
             self._names.flush_all()
             self._commit_sizes()
 
-    def _begin_life(self, data: Path | None, *, compares: bool) -> None:
-        self._end_life()
+    def begin_life(self, data: Path | None, *, compares: bool) -> None:
+        self.end_life()
         self._settle()
-        self._watch(data)
+        self.watch(data)
         self._left = None
         if compares:
             self._compared = {inode: path.read_bytes() for inode, path in self._all().items()}
 
-    def _end_life(self) -> None:
+    def end_life(self) -> None:
         """Note how a program has left the files."""
         if self._left is not None:
             return
@@ -168,10 +168,10 @@ class Files:
             self._names.end_life()
         self._left = self._fingerprints()
 
-    def _change(self, inode: int, size: int, at: int, written: int, old: bytes) -> None:
+    def change(self, inode: int, size: int, at: int, written: int, old: bytes) -> None:
         """Note a write or a change of the size; see `Change`."""
-        self._last += 1
-        self._changes[inode].add(Change(self._last, size, at, written, old))
+        self.last += 1
+        self._changes[inode].add(Change(self.last, size, at, written, old))
         if written:
             self._metadata[inode].write(self._transaction, size, at, at + written)
         else:
@@ -179,23 +179,23 @@ class Files:
         if not written and self._compared is None:
             self._resized.add(inode)
 
-    def _note_blocks(self, inode: int) -> None:
+    def note_blocks(self, inode: int) -> None:
         """Note that fallocate(2) has given blocks to a file, or has taken some away."""
         self._metadata[inode].reshape(self._transaction)
 
-    def _note_jump(self, inode: int, size: int, at: int, written: int) -> None:
+    def note_jump(self, inode: int, size: int, at: int, written: int) -> None:
         """Note a change of the size, or a write beyond the end, for the next comparison."""
         if self._compared is not None:
             self._jumps.setdefault(inode, []).append(_Jump(size, at, written))
             if not written:
                 self._resized.add(inode)
 
-    def _taken_bytes(self, folder: Path | None) -> int:
+    def taken_bytes(self, folder: Path | None) -> int:
         """Return how much room the files below a folder take, or those below the home."""
         sizes = {inode: path.stat().st_size for inode, path in _files(folder or self._home)}
-        return sum(self._rooms[inode].taken_bytes(size) for inode, size in sizes.items())
+        return sum(self.rooms[inode].taken_bytes(size) for inode, size in sizes.items())
 
-    def _compare(self, inode: int, now: bytes) -> None:
+    def compare(self, inode: int, now: bytes) -> None:
         """Note the changes that have led to this content."""
         assert self._compared is not None, "the guest reports its changes"
         old, self._compared[inode] = self._compared.get(inode, b""), now
@@ -203,7 +203,7 @@ class Files:
 
         def jump(at: int, written: int) -> None:
             nonlocal old, size
-            self._change(inode, size, at, written, old[at:])
+            self.change(inode, size, at, written, old[at:])
             old, size = old[:at], at + written
 
         for each in self._jumps.pop(inode, ()):
@@ -219,18 +219,18 @@ class Files:
             for low in range(0, len(old), volume.SECTOR_BYTES):
                 sector = old[low : low + volume.SECTOR_BYTES]
                 if not now.startswith(sector, low):
-                    self._change(inode, size, low, len(sector), sector)
+                    self.change(inode, size, low, len(sector), sector)
         if written := len(now[len(old) : size].rstrip(b"\0")):
-            self._change(inode, size, len(old), written, bytes(written))
+            self.change(inode, size, len(old), written, bytes(written))
         if len(now) > size:
             jump(size, len(now) - size)
 
-    def _begin_flush(self, inode: int, part: Part | None = None) -> int:
+    def begin_flush(self, inode: int, part: Part | None = None) -> int:
         """Begin a flush of a file or folder, and return the number of the last change."""
         self._metadata[inode].write_out(self._transaction, part)
-        return self._last
+        return self.last
 
-    def _end_flush(
+    def end_flush(
         self,
         inode: int,
         last: int,
@@ -250,7 +250,7 @@ class Files:
 
     def _commit_sizes(self) -> None:
         """With a journal, make all truncations and extensions durable, as the names are."""
-        for inode in self._resized if self._rule == volume.JOURNAL else ():
+        for inode in self._resized if self.rule == volume.JOURNAL else ():
             if inode in self._jumps:
                 self._jumps[inode].append(None)
             elif inode in self._changes:
@@ -265,10 +265,10 @@ class Files:
         self._resized.clear()
         self._transaction += 1
 
-    def _is_dirty(self, inode: int) -> bool:
+    def is_dirty(self, inode: int) -> bool:
         return inode in self._changes and self._changes[inode].is_dirty
 
-    def _can_tear(self, path: Path) -> bool:
+    def can_tear(self, path: Path) -> bool:
         """Whether a file has grown into another sector since it was flushed."""
         facts = path.stat()
         if changes := self._changes.get(facts.st_ino):
@@ -277,7 +277,7 @@ class Files:
             return False
         return bool(volume.tears(len(self._compared.get(facts.st_ino, b"")), facts.st_size))
 
-    def _exists(self, inode: int) -> bool:
+    def exists(self, inode: int) -> bool:
         """Whether a file has a name."""
         with suppress(KeyError, OSError):
             if self._paths[inode].stat().st_ino == inode:
@@ -285,7 +285,7 @@ class Files:
         self._paths = dict(_files(self._home))
         return inode in self._paths
 
-    def _has_failed(self) -> bool:
+    def has_failed(self) -> bool:
         """Whether a failed flush has lost data that can still be read."""
         return any(changes.has_failed for changes in self._changes.values())
 
@@ -298,7 +298,7 @@ class Files:
     def _compare_all(self) -> None:
         if self._compared is not None:
             for inode, path in self._all().items():
-                self._compare(inode, path.read_bytes())
+                self.compare(inode, path.read_bytes())
 
     def _fingerprints(self) -> dict[int, tuple[int, int]]:
         changed = {inode: changes for inode, changes in self._changes.items() if changes}

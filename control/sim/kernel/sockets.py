@@ -45,17 +45,17 @@ class Sockets:
 
     def __init__(self, guest: Guest, machine: Host, network: OwnNetwork) -> None:
         self.name = guest.name
-        if machine.host in network._sharing:
+        if machine.host in network.sharing:
             machine = network.by_host[machine.host]
             self.name = machine.name
         self.add_event = guest.add_event
         self.connections: dict[int, Connection] = {}
         """Open TCP connections, by link."""
-        self._listeners = Bound()
+        self.bound_ports = Bound()
         self._listening: dict[int, _Listener] = {}
         self._takers = Bound()
         self._guest = guest
-        self._machine = machine
+        self.machine = machine
         self._network = network
         self._world = network.world
         self._accepted = 0
@@ -65,7 +65,7 @@ class Sockets:
     @property
     def listeners(self) -> dict[int, int]:
         """By port: a link that accepts connections."""
-        return self._listeners.firsts()
+        return self.bound_ports.firsts()
 
     @property
     def takers(self) -> dict[int, int]:
@@ -74,15 +74,15 @@ class Sockets:
 
     def bind(self, thread: int, port: int, host: str, reuse: int) -> None:
         """Tell a thread, by the event `operated`, whether a connection keeps it from a port."""
-        held = self._network._time_waits[self.name].ports(self._world.now_ns)
+        held = self._network.time_waits[self.name].ports(self._world.now_ns)
         accepted = (each for link, each in self.connections.items() if not link % 2)
-        held += [each._port for each in accepted if not each.is_broken]
+        held += [each.port for each in accepted if not each.is_broken]
         is_taken = any(each.excludes(host, port, reuse) for each in held)
         self.add_event("operated", thread, -EADDRINUSE if is_taken else 0)
 
     def keep_port(self, port: int, host: str, reuse: int) -> None:
         """Begin TIME_WAIT for a connection within the guest."""
-        self._network._time_waits[self.name].add(HeldPort(host, port, reuse), self._world.now_ns)
+        self._network.time_waits[self.name].add(HeldPort(host, port, reuse), self._world.now_ns)
 
     def listen(
         self,
@@ -93,7 +93,7 @@ class Sockets:
         reuse: int = 0,
     ) -> None:
         """Accept connections on a port of this address; a second call changes the backlog."""
-        self._listeners.add(link, port, host)
+        self.bound_ports.add(link, port, host)
         listener = self._listening.setdefault(link, _Listener(backlog, reuse))
         listener.backlog = backlog if 0 <= backlog < _BACKLOG_MAX else _BACKLOG_MAX
 
@@ -109,7 +109,7 @@ class Sockets:
         self, from_port: int, host: str, port: int, data: bytes, link: int | None = None
     ) -> None:
         """Send a datagram, which may get lost; `link` is told by `broken` if nobody takes it."""
-        target, tracer = self._target(host), self._world._tracer
+        target, tracer = self._target(host), self._world.tracer
         if target is None:
             return
         if not self._passes(self.name, target.name):
@@ -118,7 +118,7 @@ class Sockets:
 
         def arrive() -> None:
             sender = self._address_for(host), from_port
-            every = self._network._at_address_of(target)
+            every = self._network.at_address_of(target)
             is_taken = any(_take_datagram(each, port, data, sender, host) for each in every)
             if tracer is not None:
                 tracer.arrived(arrive, refusal="" if is_taken else f"no socket on port {port}")
@@ -147,12 +147,12 @@ class Sockets:
     def send(self, link: int, data: bytes) -> None:
         """Send bytes on a connection; more than a packet may arrive in parts."""
         if link in self.connections:
-            self.connections[link]._send_data((self, link), data)
+            self.connections[link].send_data((self, link), data)
 
     def consumed(self, link: int, size_bytes: int) -> None:
         """Tell the other end, by the event `room`, that the program has read so many bytes."""
         if link in self.connections:
-            self.connections[link]._consume((self, link), size_bytes)
+            self.connections[link].consume((self, link), size_bytes)
 
     def set_timeouts(
         self, link: int, idle_ns: int, interval_ns: int, probes: int, user_timeout_ns: int
@@ -160,55 +160,55 @@ class Sockets:
         """Set keep-alive and TCP_USER_TIMEOUT of an open connection; see `Timeouts`."""
         if link in self.connections:
             timeouts = Timeouts(idle_ns, interval_ns, probes, user_timeout_ns)
-            self.connections[link]._set_timeouts((self, link), timeouts)
+            self.connections[link].set_timeouts((self, link), timeouts)
 
     def set_buffers(self, link: int, send_bytes: int, receive_bytes: int) -> None:
         """Set SO_SNDBUF and SO_RCVBUF of an open connection; the peer's room changes by `room`."""
         if link in self.connections:
-            self.connections[link]._set_buffers((self, link), send_bytes, receive_bytes)
+            self.connections[link].set_buffers((self, link), send_bytes, receive_bytes)
 
     def end(self, link: int) -> None:
         """Tell the other end that no more bytes come."""
         if link in self.connections:
-            self.connections[link]._end((self, link))
+            self.connections[link].end((self, link))
 
     def close(self, link: int) -> None:
         """Close a socket of any kind."""
-        self._listeners.remove(link)
+        self.bound_ports.remove(link)
         self._listening.pop(link, None)
         self._takers.remove(link)
         self._connecting.pop(link, None)
         if link in self.connections:
-            self.connections[link]._leave((self, link), "ended")
+            self.connections[link].leave((self, link), "ended")
 
     def reset(self, link: int) -> None:
         """Close a connection so that the other end gets ECONNRESET."""
         if link in self.connections:
-            self.connections[link]._leave((self, link), "reset")
+            self.connections[link].leave((self, link), "reset")
 
     def abandon(self, *, has_power: bool) -> None:
         """Drop the connections of a dead guest. Without power the other ends are not told."""
         for link, connection in list(self.connections.items()):
-            connection._leave((self, link), "ended" if has_power else None)
+            connection.leave((self, link), "ended" if has_power else None)
         if not has_power:
-            self._network._time_waits.pop(self.name, None)
+            self._network.time_waits.pop(self.name, None)
 
-    def _in_words(self) -> list[str]:
+    def in_words(self) -> list[str]:
         """Return a line for each socket; equal ones are counted."""
         lines = []
         for link in (*self._listening, *self._connecting, *self.connections):
             if link in self.connections:
-                state = self.connections[link]._state((self, link))
+                state = self.connections[link].state((self, link))
             else:
                 waiting = self._listening[link].waiting if link in self._listening else 0
                 state = f"{waiting} not accepted" if waiting else ""
-            lines.append(f"{self._name(link)}: {state}" if state else self._name(link))
+            lines.append(f"{self.name_of(link)}: {state}" if state else self.name_of(link))
         return [line if n == 1 else f"{line} ({n} times)" for line, n in Counter(lines).items()]
 
-    def _name(self, link: int) -> str:
+    def name_of(self, link: int) -> str:
         if link in self.connections:
             connection = self.connections[link]
-            (caller, _), (called, _), port = *connection.ends, connection._port.port
+            (caller, _), (called, _), port = *connection.ends, connection.port.port
             if link % 2:
                 return f"connection to {called.name}:{port}"
             return f"connection from {caller.name} to port {port}"
@@ -216,15 +216,15 @@ class Sockets:
             host, port = self._connecting[link]
             target = self._target(host)
             return f"attempt to connect to {host if target is None else target.name}:{port}"
-        for kind, bound in (("listener", self._listeners), ("datagram socket", self._takers)):
+        for kind, bound in (("listener", self.bound_ports), ("datagram socket", self._takers)):
             for port, links in bound.by_port.items():
                 if link in links:
                     return f"{kind} on port {port}"
         return "a socket"
 
     def _trace_loss(self, host: str, what: bytes | str, refusal: str = "") -> None:
-        if self._world._tracer is not None and (target := self._target(host)) is not None:
-            self._world._tracer.lost(self.name, target.name, what, refusal)
+        if self._world.tracer is not None and (target := self._target(host)) is not None:
+            self._world.tracer.lost(self.name, target.name, what, refusal)
 
     def _passes(self, sender: str, target: str) -> bool:
         network = self._network
@@ -238,7 +238,7 @@ class Sockets:
         if tries < SYN_TRIES_MAX:
             again = partial(self.connect, link, host, port, from_port, tries + 1)
             target = self._network.nodes.get(host, host)
-            self._network._retry(self.name, target, self._world.now_ns + SECOND_NS, again)
+            self._network.retry(self.name, target, self._world.now_ns + SECOND_NS, again)
         else:
             self.add_event("connected", link, ETIMEDOUT)
 
@@ -247,9 +247,9 @@ class Sockets:
     ) -> None:
         """Answer the first packet of a handshake."""
         due_ns, listening = self._network.arrival_ns(target.name, self.name), None
-        for machine in self._network._at_address_of(target):
+        for machine in self._network.at_address_of(target):
             other = machine.sockets
-            if other is not None and other._listeners.find(host, port, from_port) is not None:
+            if other is not None and other.bound_ports.find(host, port, from_port) is not None:
                 listening = other
         self._world.call_at(due_ns, self._complete, listening, link, host, port, from_port, tries)
 
@@ -259,7 +259,7 @@ class Sockets:
         """End a handshake. Only now can the listener accept, so it sees no caller that gave up."""
         if not self._is_connecting(link):
             return
-        listener = None if other is None else other._listeners.find(host, port, from_port)
+        listener = None if other is None else other.bound_ports.find(host, port, from_port)
         if other is None or not other._guest.is_alive or listener is None:
             del self._connecting[link]
             self._trace_loss(host, f"connect to port {port}", "refused")
@@ -280,16 +280,16 @@ class Sockets:
         peer = self._address_for(host), from_port
         other.add_event("accepted", listener, other._accepted, host, peer)
         for end in connection.ends:
-            connection._resize_send_buffer(end)
+            connection.resize_send_buffer(end)
 
     def _target(self, host: str) -> Host | None:
-        target = self._machine if is_loopback(host) else self._network.by_host.get(host)
-        return None if target and (self.name, target.name) in self._network._apart else target
+        target = self.machine if is_loopback(host) else self._network.by_host.get(host)
+        return None if target and (self.name, target.name) in self._network.apart else target
 
     def _address_for(self, host: str) -> str:
         """Return its own address, as `host` sees it."""
         if not is_loopback(host):
-            return self._machine.host
+            return self.machine.host
         return host if ":" in host else _LOOPBACK
 
 

@@ -16,7 +16,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from labrys.control.base.transcript.traffic import Exchange
-from labrys.control.nemesis.network.net import Counters, Mute, Rule, _Cut, _Fragment, _Silence
+from labrys.control.nemesis.network.net import Counters, Cut, Fragment, Mute, Rule, Silence
 from labrys.control.sim.kernel.cut_response import CutResponse
 from labrys.control.sim.kernel.held_ports import HeldPort, TimeWait
 from labrys.control.sim.kernel.programs.exchanges import Exchanges
@@ -73,29 +73,29 @@ class OwnNetwork(BaseNetwork):
     """The network between machines with programs of the user."""
 
     by_host: Mapping[str, Host]
-    _outsiders: Set[str] = frozenset({CLIENTS})
+    outsiders: Set[str] = frozenset({CLIENTS})
     """The machines that are outside of all faults."""
-    _apart: Set[tuple[str, str]] = frozenset()
+    apart: Set[tuple[str, str]] = frozenset()
     """The pairs of machines that have no network in common."""
-    _sharing: Mapping[str, Sequence[Host]] = MappingProxyType({})
+    sharing: Mapping[str, Sequence[Host]] = MappingProxyType({})
     """By address: the machines that share it."""
 
-    _last_arrival_ns = -1
+    last_arrival_ns = -1
     """When the last of the packets arrives that were sent so far."""
 
-    def _connect(self, machines: Sequence[Host]) -> None:
+    def connect(self, machines: Sequence[Host]) -> None:
         """Put machines on the network. Of several with one address, the last gives its name."""
         self.by_host = {machine.host: machine for machine in machines}
         alike = {at: [each for each in machines if each.host == at] for at in self.by_host}
-        self._sharing = {at: group for at, group in alike.items() if len(group) > 1}
+        self.sharing = {at: group for at, group in alike.items() if len(group) > 1}
 
-    def _at_address_of(self, machine: Host) -> Sequence[Host]:
+    def at_address_of(self, machine: Host) -> Sequence[Host]:
         """Return a machine, and all others that have its address."""
-        return self._sharing.get(machine.host, (machine,))
+        return self.sharing.get(machine.host, (machine,))
 
     def _are_peers(self, sender: str, target: str) -> bool:
         """Whether faults act between the two."""
-        outsiders = self._outsiders
+        outsiders = self.outsiders
         return sender != target and sender not in outsiders and target not in outsiders
 
     @cached_property
@@ -104,17 +104,17 @@ class OwnNetwork(BaseNetwork):
         return self.world.stream("network/cuts")
 
     @cached_property
-    def _exchanges(self) -> Exchanges:
+    def exchanges(self) -> Exchanges:
         """The requests and responses at which faults can be aimed."""
         return Exchanges()
 
     @cached_property
-    def _time_waits(self) -> dict[str, TimeWait]:
+    def time_waits(self) -> dict[str, TimeWait]:
         """By machine."""
         return defaultdict(TimeWait)
 
     @cached_property
-    def _fragmenting(self) -> dict[str, _Fragment]:
+    def _fragmenting(self) -> dict[str, Fragment]:
         """By node."""
         return {}
 
@@ -135,17 +135,17 @@ class OwnNetwork(BaseNetwork):
     def impair(self, node: str, rule: Rule) -> None:
         """See `BaseNetwork`."""
         super().impair(node, rule)
-        if isinstance(rule, _Fragment):
+        if isinstance(rule, Fragment):
             self._fragmenting[node] = rule
             self._resize_send_buffers()
-        elif isinstance(rule, _Silence):
+        elif isinstance(rule, Silence):
             self._silence(node, Random(rule.seed))
 
     def clear(self, node: str, kind: str) -> Counters:
         """See `BaseNetwork`."""
-        if kind == _Silence.kind and node in self._silenced_peers:
+        if kind == Silence.kind and node in self._silenced_peers:
             return {"connections": {self._silenced_peers.pop(node): 1}}
-        if kind != _Fragment.kind or not self._fragmenting.pop(node, None):
+        if kind != Fragment.kind or not self._fragmenting.pop(node, None):
             return super().clear(node, kind)
         self._resize_send_buffers()
         return {"packets": self._split_counts.pop(node, 0)}
@@ -155,7 +155,7 @@ class OwnNetwork(BaseNetwork):
         kept = [
             (connection, peer)
             for connection, peer in self._connections_of(node)
-            if connection._responses and connection._is_answered and not connection._is_silent
+            if connection.responses and connection.is_answered and not connection._is_silent
             if all(map(connection._is_open, connection.ends))
         ]
         if kept:
@@ -163,7 +163,7 @@ class OwnNetwork(BaseNetwork):
             connection._silence()
             self._silenced.append(connection)
 
-    def _retransmits_for_ns(self) -> float:
+    def retransmits_for_ns(self) -> float:
         """Return how soon Linux will give up on a silent connection that a program still uses."""
         due = (at_ns for each in self._silenced for at_ns in each._default_timeouts_ns())
         return min(due, default=math.inf) - self.world.now_ns
@@ -172,15 +172,15 @@ class OwnNetwork(BaseNetwork):
         """Yield each working connection between a node and a peer, with that peer."""
         machine = next(each for each in self.by_host.values() if each.name == node)
         for connection in machine.sockets.connections.values() if machine.sockets else ():
-            peers = {sockets.name for sockets, _ in connection.ends} - {node, *self._outsiders}
+            peers = {sockets.name for sockets, _ in connection.ends} - {node, *self.outsiders}
             if peers and not connection.is_broken:
                 yield connection, peers.pop()
 
     def _resize_send_buffers(self) -> None:
         for machine in self.by_host.values():
-            for sockets in filter(None, (each.sockets for each in self._at_address_of(machine))):
+            for sockets in filter(None, (each.sockets for each in self.at_address_of(machine))):
                 for link, connection in sockets.connections.items():
-                    connection._resize_send_buffer((sockets, link))
+                    connection.resize_send_buffer((sockets, link))
 
     def _fragments(self, sender: str, target: str) -> bool:
         """Whether data travels in pieces on this way."""
@@ -210,13 +210,13 @@ class OwnNetwork(BaseNetwork):
     def _mutes(self, sender: str, target: str, port: int | None) -> bool:
         """Whether data from this port is dropped before it leaves; counts it if so."""
         rule = self._rule_for_responses(sender, target, port)
-        if rule is None or isinstance(rule, _Cut):
+        if rule is None or isinstance(rule, Cut):
             return False
-        self._mute_counts[sender] += 1
+        self.mute_counts[sender] += 1
         return True
 
     def _rule_for_responses(self, sender: str, target: str, port: int | None) -> Mute | None:
-        rule = self._muted.get(sender)
+        rule = self.muted.get(sender)
         if rule is None or rule.port != port:
             return None
         return rule if target in ((CLIENTS,) if rule.towards is None else rule.towards) else None
@@ -231,7 +231,7 @@ class OwnNetwork(BaseNetwork):
     def arrival_ns(self, sender: str, target: str, size_bytes: int = 0) -> int:
         """Return when a packet arrives that is sent now, unless it is lost or meets congestion."""
         due_ns = self._arrival_ns(sender, target, size_bytes)
-        self._last_arrival_ns = max(self._last_arrival_ns, due_ns)
+        self.last_arrival_ns = max(self.last_arrival_ns, due_ns)
         return due_ns
 
     def _arrival_ns(self, sender: str, target: str, size_bytes: int) -> int:
@@ -313,7 +313,7 @@ class Direction:
         if len(self._unsent) == 1:
             self._transmit()
 
-    def _detain(self) -> Callable[[], None]:
+    def detain(self) -> Callable[[], None]:
         """Hold back everything that is sent from now on; return the function that lets it go."""
 
         def release() -> None:
@@ -330,7 +330,7 @@ class Direction:
                 world.call_at(world.now_ns + RESEND_NS[0], self._transmit)
                 return
             is_data = self._unsent[0][0] == "received"
-            if network._muted and is_data and network._mutes(*self._ends, self._port):
+            if network.muted and is_data and network._mutes(*self._ends, self._port):
                 self._answer_later()
                 return
             self._muted_tries = 0
@@ -353,8 +353,8 @@ class Direction:
         world, tries = self._network.world, self._muted_tries
         if not tries:
             self._muted_ns = world.now_ns
-        if world._tracer is not None:
-            world._tracer.dropped(self)
+        if world.tracer is not None:
+            world.tracer.dropped(self)
         self._muted_tries += 1
         if self._has_patience(tries, self._muted_ns):
             world.call_at(world.now_ns + self._wait_ns(tries, self._muted_ns), self._transmit)
@@ -382,7 +382,7 @@ class Direction:
 
     def _drop(self, what: tuple[Any, ...]) -> None:
         self._dropped.append(what)
-        if (tracer := self._network.world._tracer) is not None:
+        if (tracer := self._network.world.tracer) is not None:
             tracer.dropped(self)
 
     def _come(self, what: tuple[Any, ...]) -> None:
@@ -409,7 +409,7 @@ class Direction:
 
     def _try_later(self) -> None:
         world, wait_ns = self._network.world, self._wait_ns(self._tries, self._lost_ns)
-        self._timer = self._network._retry(*self._ends, world.now_ns + wait_ns, self._resend)
+        self._timer = self._network.retry(*self._ends, world.now_ns + wait_ns, self._resend)
 
     def _wait_ns(self, tries: int, since_ns: int) -> int:
         first_ns, most_ns = RESEND_NS
@@ -473,11 +473,11 @@ class _Side:
 class Connection:
     """A TCP connection."""
 
-    _open_request = b"", 0
+    open_request = b"", 0
     """The start of the last request that has no response yet, and when it was sent."""
-    _is_answered = True
+    is_answered = True
     """Whether the caller has sent nothing since the last response, even within one machine."""
-    _responses = 0
+    responses = 0
     """How many requests were answered."""
     _has_request = False
     """Whether the server's next write begins a response."""
@@ -491,20 +491,20 @@ class Connection:
     ) -> None:
         """`far` was accepted, at `_port`."""
         self.ends = near, far
-        self._port = _port or HeldPort("", 0, 0)
+        self.port = _port or HeldPort("", 0, 0)
         self.is_broken = False
         self._network = network
         self._world = network.world
-        self._sides: dict[End, _Side] = {}
+        self.sides: dict[End, _Side] = {}
         for sender, target in ((near, far), (far, near)):
             arrive, give_up = partial(self._arrive, sender, target), partial(self._give_up, sender)
-            port = self._port.port if sender is far else None
+            port = self.port.port if sender is far else None
             outward = Direction(network, sender[0].name, target[0].name, arrive, give_up, port)
-            self._sides[sender] = _Side(target, outward, self._world.now_ns)
+            self.sides[sender] = _Side(target, outward, self._world.now_ns)
 
     def send(self, sender: End, *what: Any) -> None:
         """Send `("received", data)`, `("room", size)`, `("ended",)` or `("reset",)`."""
-        self._sides[sender].outward.send(*what)
+        self.sides[sender].outward.send(*what)
 
     def break_off(self, error: int, *, aborted_at: str | None = None) -> None:
         """Let both ends fail; a machine that aborted the connection itself is told so."""
@@ -514,22 +514,22 @@ class Connection:
 
     def _silence(self) -> None:
         self._is_silent = True
-        for side in self._sides.values():
+        for side in self.sides.values():
             side.outward._silence()
 
     def _default_timeouts_ns(self) -> Iterator[int]:
         """Yield when Linux gives up at each open end that has no timeout of its own."""
-        for end, side in self._sides.items():
+        for end, side in self.sides.items():
             timer = side.outward._timer
             if self._is_open(end) and timer and timer.call and not side.outward._patience_ns:
                 yield timer.at_ns
 
     # ---- for `Sockets` ------------------------------------------------------------------------
 
-    def _send_data(self, sender: End, data: bytes) -> None:
+    def send_data(self, sender: End, data: bytes) -> None:
         """Send one write of a program, unless a fault cuts it."""
         is_first, self._has_request = self._has_request, sender == self.ends[0]
-        if self._has_request or not self._network._muted:
+        if self._has_request or not self._network.muted:
             self._cut = None
         elif self._cuts_response(data, is_first=is_first):
             return
@@ -539,33 +539,33 @@ class Connection:
         """If a fault cuts this write of the server, send its beginning and end the connection."""
         network, (caller, server) = self._network, self.ends
         name = server[0].name
-        rule = network._rule_for_responses(name, caller[0].name, self._port.port)
-        if not isinstance(rule, _Cut) or not self._is_open(server):
+        rule = network._rule_for_responses(name, caller[0].name, self.port.port)
+        if not isinstance(rule, Cut) or not self._is_open(server):
             self._cut = None
         elif is_first:
-            rng = Random(f"{rule.seed}/{network._mute_counts[name]}")
+            rng = Random(f"{rule.seed}/{network.mute_counts[name]}")
             self._cut = CutResponse(data, rng, _SEGMENT_BYTES)
         if self._cut is None or (size_bytes := self._cut.cut_in(data)) is None:
             return False
-        network._mute_counts[name] += 1
+        network.mute_counts[name] += 1
         if size_bytes:
             self._send_packets(server, data[:size_bytes])
-        if (tracer := self._world._tracer) is not None:
-            tracer.note(Kind.SOCKET, name, f"{server[0]._name(server[1])}: the response was cut")
+        if (tracer := self._world.tracer) is not None:
+            tracer.note(Kind.SOCKET, name, f"{server[0].name_of(server[1])}: the response was cut")
         self.send(server, "reset" if self._cut.is_reset else "ended")
-        self._leave(server, None)
+        self.leave(server, None)
         server[0].add_event("broken", server[1], ECONNRESET)
         return True
 
     def _send_packets(self, sender: End, data: bytes) -> None:
         """Send bytes in parts, cut where packets end: a small write arrives whole, as on Linux."""
-        if (tracer := self._world._tracer) is not None:
-            side = self._sides[sender]
+        if (tracer := self._world.tracer) is not None:
+            side = self.sides[sender]
             tracer.sent(side.outward, sender[0].name, side.peer[0].name, data, is_stream=True)
         is_local = self.ends[0][0].name == self.ends[1][0].name
         if sender == self.ends[0] and sender[0].name == CLIENTS and not is_local:
-            server = self.ends[1][0]._machine.host, self._port.port
-            self._exchange = self._world._traffic.sent(self._exchange, *server, data)
+            server = self.ends[1][0].machine.host, self.port.port
+            self._exchange = self._world.traffic.sent(self._exchange, *server, data)
         packet = _BURST_BYTES if is_local else _SEGMENT_BYTES
         while len(data) > packet:
             most = min(len(data) + packet - 1, _BURST_BYTES) // packet
@@ -575,12 +575,12 @@ class Connection:
         if data:
             self.send(sender, "received", data)
 
-    def _consume(self, reader: End, size_bytes: int) -> None:
-        side = self._sides[reader]
+    def consume(self, reader: End, size_bytes: int) -> None:
+        side = self.sides[reader]
         side.unread_bytes -= size_bytes
         self.send(reader, "room", size_bytes + self._release_room(side.peer))
 
-    def _resize_send_buffer(self, sender: End) -> None:
+    def resize_send_buffer(self, sender: End) -> None:
         """Let the room of a guest follow the fault `fragment`."""
         if (size_bytes := self._release_room(sender)) and self._is_open(sender):
             sender[0].add_event("room", sender[1], size_bytes)
@@ -592,9 +592,9 @@ class Connection:
         it, and it gets the rest back as its data arrives. As on Linux, that happens in large steps,
         because its writes would otherwise become ever smaller.
         """
-        writer, withheld_bytes = self._sides[sender], 0
+        writer, withheld_bytes = self.sides[sender], 0
         if self._network._fragmenting and self._network._fragments(*writer.outward._ends):
-            reader = self._sides[writer.peer]
+            reader = self.sides[writer.peer]
             free_bytes = writer.send_bytes + reader.receive_bytes - reader.unread_bytes
             withheld_bytes = max(free_bytes - _SMALLEST_BUFFER_BYTES, 0)
         released_bytes = writer.withheld_bytes - withheld_bytes
@@ -603,36 +603,36 @@ class Connection:
         writer.withheld_bytes = withheld_bytes
         return released_bytes
 
-    def _set_buffers(self, end: End, send_bytes: int, receive_bytes: int) -> None:
-        side = self._sides[end]
+    def set_buffers(self, end: End, send_bytes: int, receive_bytes: int) -> None:
+        side = self.sides[end]
         if receive_bytes != side.receive_bytes:
             self.send(end, "room", receive_bytes - side.receive_bytes)
         side.send_bytes, side.receive_bytes = send_bytes, receive_bytes
         for each in self.ends:
-            self._resize_send_buffer(each)
+            self.resize_send_buffer(each)
 
-    def _end(self, sender: End) -> None:
-        self._sides[sender].has_ended = True
+    def end(self, sender: End) -> None:
+        self.sides[sender].has_ended = True
         self.send(sender, "ended")
 
-    def _leave(self, end: End, word: str | None) -> None:
+    def leave(self, end: End, word: str | None) -> None:
         """Drop an end, with this last word to its peer.
 
         With much unread data it is a reset. The peer may wait for room, and would otherwise wait
         for ever; on Linux it keeps asking, and gets a reset even from a machine that has restarted.
         """
         del end[0].connections[end[1]]
-        side = self._sides[end]
+        side = self.sides[end]
         if side.has_unread or word == "reset":
             self.send(end, "reset")
         elif word is not None:
-            self._end(end)
+            self.end(end)
             if end == self.ends[1] and not side.ends_second and not self.is_broken:
-                self._network._time_waits[end[0].name].add(self._port, self._world.now_ns)
+                self._network.time_waits[end[0].name].add(self.port, self._world.now_ns)
 
-    def _state(self, end: End) -> str:
+    def state(self, end: End) -> str:
         """Return what is amiss at an end, in words."""
-        side = self._sides[end]
+        side = self.sides[end]
         stuck = (*side.outward._dropped, *side.outward._unsent)
         stuck_bytes = sum(len(what[1]) for what in stuck if what[0] == "received")
         states = {
@@ -644,8 +644,8 @@ class Connection:
         }
         return ", ".join(words for words, holds in states.items() if holds)
 
-    def _set_timeouts(self, end: End, timeouts: Timeouts) -> None:
-        side = self._sides[end]
+    def set_timeouts(self, end: End, timeouts: Timeouts) -> None:
+        side = self.sides[end]
         side.timeouts, side.outward._patience_ns = timeouts, timeouts.user_timeout_ns
         self._plan_probe(end, timeouts.idle_ns)
 
@@ -661,27 +661,27 @@ class Connection:
             and target == self.ends[0]
             and self._is_open(target)
         ):
-            self._world._traffic.received(self._exchange, data[0])
-        if (tracer := self._world._tracer) is not None and word == "received":
+            self._world.traffic.received(self._exchange, data[0])
+        if (tracer := self._world.tracer) is not None and word == "received":
             refusal = "" if self._is_open(target) else "the connection was closed"
-            tracer.arrived(self._sides[sender].outward, len(data[0]), refusal=refusal)
+            tracer.arrived(self.sides[sender].outward, len(data[0]), refusal=refusal)
         if not self._is_open(target):
             if word == "received":
                 self._refuse(sender, target)
             if word in ("received", "reset") and target == self.ends[1]:
-                self._port.until_ns = 0  # a reset, in either direction, frees it
+                self.port.until_ns = 0  # a reset, in either direction, frees it
             return
         if word == "reset":
             self._fail(target, ECONNRESET)
             return
-        side, now_ns = self._sides[target], self._world.now_ns
+        side, now_ns = self.sides[target], self._world.now_ns
         side.heard_ns, side.probes = now_ns, 0
         target[0].add_event(word, target[1], *data)
         if word == "received":
             side.unread_bytes += len(data[0])
-            if self._sides[sender].withheld_bytes:
-                self._resize_send_buffer(sender)
-            patience_ns = self._sides[sender].timeouts.user_timeout_ns
+            if self.sides[sender].withheld_bytes:
+                self.resize_send_buffer(sender)
+            patience_ns = self.sides[sender].timeouts.user_timeout_ns
             if patience_ns and self._is_full(sender):
                 side.full_ns = now_ns
                 self._world.call_at(now_ns + patience_ns, self._look_for_room, sender, now_ns)
@@ -689,44 +689,44 @@ class Connection:
             side.ends_second = True
 
     def _is_full(self, sender: End) -> bool:
-        writer = self._sides[sender]
-        reader = self._sides[writer.peer]
+        writer = self.sides[sender]
+        reader = self.sides[writer.peer]
         return reader.unread_bytes >= writer.send_bytes + reader.receive_bytes
 
     def _refuse(self, sender: End, target: End) -> None:
         """Answer data for an end that is gone, after what that end has sent, unless it is stuck."""
-        if self._sides[target].outward._timer is None:
+        if self.sides[target].outward._timer is None:
             self.send(target, "reset")
         else:
             self._fail(sender, ECONNRESET)
 
     def _look_for_room(self, sender: End, full_ns: int) -> None:
-        reader = self._sides[self._sides[sender].peer]
+        reader = self.sides[self.sides[sender].peer]
         if self._is_full(sender) and reader.full_ns == full_ns:
             self._fail(sender, ETIMEDOUT)
 
     def _fail(self, end: End, error: int) -> None:
         """Let one end fail. As on Linux its peer learns of that only when it sends something."""
         if self._is_open(end):
-            if (tracer := self._world._tracer) is not None:
+            if (tracer := self._world.tracer) is not None:
                 tracer.note(
-                    Kind.SOCKET, end[0].name, f"{end[0]._name(end[1])}: {os.strerror(error)}"
+                    Kind.SOCKET, end[0].name, f"{end[0].name_of(end[1])}: {os.strerror(error)}"
                 )
-            self._sides[end].outward._dropped.clear()
-            self._sides[end].outward._forget_answers()
-            self._leave(end, None)
+            self.sides[end].outward._dropped.clear()
+            self.sides[end].outward._forget_answers()
+            self.leave(end, None)
             end[0].add_event("broken", end[1], error)
 
     def _give_up(self, end: End) -> None:
-        side = self._sides[end]
+        side = self.sides[end]
         has_room = any(word == "room" for word, *_ in side.outward._dropped)
         if (has_room or side.has_unread) and not self._is_silent:
             self._fail(side.peer, ETIMEDOUT)  # it may wait for room, and has asked in vain
         self._fail(end, ETIMEDOUT)
 
-    def _skip(self, end: End, length_ns: int) -> None:
+    def skip(self, end: End, length_ns: int) -> None:
         """Let the timers of one end see time that was skipped."""
-        side = self._sides[end]
+        side = self.sides[end]
         if self._is_silent and (timer := side.outward._timer) and timer.call:
             side.outward._give_up_in(timer.at_ns - self._world.now_ns - length_ns)
         side.heard_ns -= length_ns
@@ -734,7 +734,7 @@ class Connection:
             self._plan_probe(end, max(0, side.next_probe.at_ns - self._world.now_ns - length_ns))
 
     def _plan_probe(self, end: End, after_ns: int) -> None:
-        side = self._sides[end]
+        side = self.sides[end]
         if side.next_probe is not None:
             side.next_probe.cancel()
         if side.timeouts.idle_ns:
@@ -745,7 +745,7 @@ class Connection:
         """Ask whether a silent peer is still there."""
         if not self._is_open(end):
             return
-        side = self._sides[end]
+        side = self.sides[end]
         timeouts, silent_ns = side.timeouts, self._world.now_ns - side.heard_ns
         here, there = end[0].name, side.peer[0].name
         if silent_ns < timeouts.idle_ns:

@@ -151,7 +151,7 @@ class NativeGuest:
             self._failing_since_ns = None if has_succeeded else now_ns
         self._adjust_delays(now_ns)
 
-    def _note_job(self, now_ns: int, *, is_done: bool) -> None:
+    def note_job(self, now_ns: int, *, is_done: bool) -> None:
         """Suspend the delays for a while if a job is not done, so that the workers catch up."""
         if self._has_delays:
             self._catches_up_until_ns = 0 if is_done else now_ns + _STARVED_NS

@@ -131,7 +131,7 @@ class NativeProcess(GuestProcess):
 
     def _spawn(self, wish: dict[str, Any]) -> tuple[int, int]:
         self._wish: dict[str, Any] | None = wish | {
-            "announces_programs": self._world._on_first_line is not None,
+            "announces_programs": self._world.on_first_line is not None,
             "began_ns": self._machine.view().began_ns,
         }
         """Until the program begins."""
@@ -171,12 +171,12 @@ class NativeProcess(GuestProcess):
                 with suppress(ConnectionError):  # the next frame tells that it has ended
                     self._tell(bytecode.pyc_of(bytes(frame[1:])))
                 continue
-            assert self._world._on_first_line is not None, "it has asked for that"
+            assert self._world.on_first_line is not None, "it has asked for that"
             path = os.fsdecode(bytes(frame[1 + _PID_AND_ENTRY.size :]))
             if self._loaded is None and not launch.is_script_tool(path):
                 pid, entry = _PID_AND_ENTRY.unpack_from(frame, 1)
                 self._loaded = pid, entry, path
-                self._world._on_first_line(self.name)
+                self._world.on_first_line(self.name)
             os.write(self._file, b"\0")
         return frame
 
@@ -254,7 +254,7 @@ class NativeProcess(GuestProcess):
                 self._has_sent(target)
 
     def _on_killed_process(self) -> None:
-        self._world._kills_by_programs += 1
+        self._world.kills_by_programs += 1
 
     def _on_missing(self, number: int) -> None:
         self.log(f"{UNKNOWN_CALL} {host.call_in_words(number)}")

@@ -61,13 +61,13 @@ class _Place:
         self, name: str, hosts: Mapping[str, str], homes: Mapping[str, str], ports: Any
     ) -> None:
         self.name = name
-        self._client_ports = ports
+        self.client_ports = ports
         self.nodes = tuple(homes)
         self.address = hosts.__getitem__
         self.home = homes.__getitem__
         self.run = partial(_call_labrys, "env.run")
         self.log_dir = partial(_call_labrys, "env.log_dir")
-        self._flush_files = partial(_call_labrys, "env._flush_files")
+        self.flush_files = partial(_call_labrys, "env.flush_files")
         self.upload = partial(_call_labrys, "env.upload")
 
     def python(self, node: str) -> str:

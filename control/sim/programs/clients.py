@@ -52,9 +52,9 @@ class ClientMachine(OwnMachine):
 
     def call(self, name: str, *args: Any, **more: Any) -> Any:
         """Call a function of the program. Returns its result, or raises its error."""
-        return self._call_within(math.inf, name, args, more)
+        return self.call_within(math.inf, name, args, more)
 
-    def _call_within(self, within_s: float, name: str, args: Any, more: Any) -> Any:
+    def call_within(self, within_s: float, name: str, args: Any, more: Any) -> Any:
         if self.process is None:
             self.has_exited()
         self._last_call += 1
@@ -71,9 +71,9 @@ class ClientMachine(OwnMachine):
             raise facts[0]
         raise relayed_error(outcome, *facts)
 
-    def _contacts(self) -> int:
+    def contacts(self) -> int:
         """Return how often the clients have turned to a node so far."""
-        return self._scripts + (self.process._contacts if self.process else 0)
+        return self._scripts + (self.process.contacts if self.process else 0)
 
     def has_exited(self, code: int | None = None) -> NoReturn:
         """End the run: without clients it cannot go on."""

@@ -48,7 +48,7 @@ class OwnEnvironment(BaseEnvironment[OwnMachine]):
     """Simulated machines that run programs of the user."""
 
     _machine_class: ClassVar[type[OwnMachine]] = OwnMachine
-    _name_for_clients = BaseEnvironment.name
+    name_for_clients = BaseEnvironment.name
     """The environment that the system believes to be in when it talks to the nodes."""
 
     def __init__(
@@ -75,22 +75,22 @@ class OwnEnvironment(BaseEnvironment[OwnMachine]):
         hosts = {**(addresses or usual)}
         others = [name for name in hosts if name not in usual]
         # Where machines share an address, the network knows it by the name of a node among them.
-        self._tcp = network = OwnNetwork(world, {hosts[name]: name for name in (*others, *usual)})
-        network._outsiders = frozenset({CLIENTS, *others})
-        self._client_ports: dict[str, int] = {}
+        self.tcp = network = OwnNetwork(world, {hosts[name]: name for name in (*others, *usual)})
+        network.outsiders = frozenset({CLIENTS, *others})
+        self.client_ports: dict[str, int] = {}
         """By node: the port for clients, if it is not that of the system."""
         self.checksum = ""
         """Of all files on the nodes when they start."""
-        self._client_checksum = ""
+        self.client_checksum = ""
         """Of the files that a `client_command` names."""
         self._contacts_before = -1
         self._was_ignored = False
         """Whether the clients did without the nodes during the whole main phase."""
-        self._client_log: Path | None = None
-        self._left = ExitStack()
+        self.client_log: Path | None = None
+        self.left = ExitStack()
         """What `destroy` has to remove."""
-        self._left.enter_context(one_core())
-        self._zygote = zygote = self._left.enter_context(lent_zygote())
+        self.left.enter_context(one_core())
+        self.zygote = zygote = self.left.enter_context(lent_zygote())
         self._system_folder = system_folder.absolute()
         self.folders: list[Callable[[], Folders]] = [lambda: Folders((self._system_folder,))]
         """Each system adds what it needs of the view."""
@@ -105,18 +105,18 @@ class OwnEnvironment(BaseEnvironment[OwnMachine]):
         self._others = {
             name: self._machine_class(world, network, name, hosts, zygote) for name in others
         }
-        network._connect([*self._others.values(), *self.machines.values(), self.clients])
-        for machine in self._all_machines():
+        network.connect([*self._others.values(), *self.machines.values(), self.clients])
+        for machine in self.all_machines():
             machine.view = lambda: self.view
-        self._guests = guests or Guests()
-        self.supervisor = SimSupervisor(self, _start or self._guests.start)
+        self.guests = guests or Guests()
+        self.supervisor = SimSupervisor(self, _start or self.guests.start)
 
     @cached_property
     def view(self) -> View:
         """The files that scripts and programs see. Raises MachineError."""
-        zygote, aliases = self._zygote, {SYSTEM: self._system_folder}
+        zygote, aliases = self.zygote, {SYSTEM: self._system_folder}
         view = View(zygote.keeper, gathered(self.folders), {PLACE: zygote.root}, aliases)
-        self._left.callback(zygote.keeper.leave)
+        self.left.callback(zygote.keeper.leave)
         return view
 
     def begin(self, modules: Sequence[str], system_file: Path | None = None) -> None:
@@ -128,17 +128,17 @@ class OwnEnvironment(BaseEnvironment[OwnMachine]):
         files += [] if system_file is None else [system_file, Path(PROGRAM)]
         later = packages_that_read_variables(system_file) if system_file else set()
         imported = {name for name in imported_by(files) if name.partition(".")[0] not in later}
-        self._zygote.begin({*modules, *imported})
+        self.zygote.begin({*modules, *imported})
 
-    def _start_clients(self, system: ProcessSystem) -> None:
+    def start_clients(self, system: ProcessSystem) -> None:
         """Start the program of the clients. Raises MachineError."""
         if not system._has_client_command():
-            self._guests.start_clients(self.clients, PROGRAM)
+            self.guests.start_clients(self.clients, PROGRAM)
             return
         command, files = first_command(system), system._labrys_client_files()
-        self._guests.start_with_children(self.clients, PROGRAM, command, named_by(command, files))
-        self._client_log = system._labrys_client_log
-        self._client_checksum = " ".join(map(file_hash, files))
+        self.guests.start_with_children(self.clients, PROGRAM, command, named_by(command, files))
+        self.client_log = system._labrys_client_log
+        self.client_checksum = " ".join(map(file_hash, files))
 
     def _variables(self, name: str | None) -> dict[str, str]:
         """Answer the clients' program when it reads `os.environ`."""
@@ -148,19 +148,19 @@ class OwnEnvironment(BaseEnvironment[OwnMachine]):
         """Answer it when it asks for a package."""
         return str(packages.cache().absolute())
 
-    def _begin_set_up(self) -> None:
-        if self._guests.native is not None:
-            self._guests.native.withhold_delays()
+    def begin_set_up(self) -> None:
+        if self.guests.native is not None:
+            self.guests.native.withhold_delays()
 
-    def _begin_main_phase(self) -> None:
-        if self._guests.native is not None:
-            self._guests.native.begin_delays()
-        self._contacts_before = self.clients._contacts()
+    def begin_main_phase(self) -> None:
+        if self.guests.native is not None:
+            self.guests.native.begin_delays()
+        self._contacts_before = self.clients.contacts()
 
-    def _end_main_phase(self) -> None:
-        self._was_ignored = self.clients._contacts() == self._contacts_before
+    def end_main_phase(self) -> None:
+        self._was_ignored = self.clients.contacts() == self._contacts_before
 
-    def _all_machines(self) -> list[OwnMachine]:
+    def all_machines(self) -> list[OwnMachine]:
         return [*self.machines.values(), *self._others.values(), self.clients]
 
     def home(self, node: str) -> str:
@@ -205,7 +205,7 @@ class OwnEnvironment(BaseEnvironment[OwnMachine]):
             )
         return getattr(self, method)(*args, **more)
 
-    def _flush_files(self, node: str) -> None:
+    def flush_files(self, node: str) -> None:
         """Make the files of a node durable."""
         self.machines[node].files.flush_all()
 
@@ -217,7 +217,7 @@ class OwnEnvironment(BaseEnvironment[OwnMachine]):
         """See `Environment`. Raises ClusterError for a path that leads out of the run's files."""
         machine = self.machines[node]
         for name, content in files.items():
-            if (path := machine._followed(machine.home / name)) is None:
+            if (path := machine.followed(machine.home / name)) is None:
                 raise ClusterError(
                     f"{node}: cannot upload {name}: it links to a file outside the run; remove "
                     "the link first"
@@ -227,11 +227,11 @@ class OwnEnvironment(BaseEnvironment[OwnMachine]):
 
     def collect_logs(self, node: str, into: Path) -> None:
         """Write the output of the program, and copy the files of `log_dir`."""
-        if node == self.nodes[0] and self._guests.native is not None:
-            for line in self._guests.native.notes_of(self.clients):
+        if node == self.nodes[0] and self.guests.native is not None:
+            for line in self.guests.native.notes_of(self.clients):
                 self.machines[node].write_text(line)
-        if node == self.nodes[0] and self._client_log is not None:
-            self._write_log(self.clients, self._client_log)
+        if node == self.nodes[0] and self.client_log is not None:
+            self._write_log(self.clients, self.client_log)
         if habit := next(self.machines[node].unflushed.habits(), None):
             self.machines[node].write_text(f"{TOO_EARLY} {habit}")
         if node == self.nodes[0] and self._was_ignored:
@@ -241,19 +241,19 @@ class OwnEnvironment(BaseEnvironment[OwnMachine]):
 
     def destroy(self) -> None:
         """End the simulation, and remove all files."""
-        for machine in self._all_machines():
+        for machine in self.all_machines():
             machine.kill()
-        self._left.close()
+        self.left.close()
         super().destroy()
-        if self._guests.native is not None:
-            self._guests.native.end()
+        if self.guests.native is not None:
+            self.guests.native.end()
 
 
 def _copy_logs(machine: OwnMachine, into: Path) -> None:
     """Copy the files of `log_dir`, and the files of the run that it has links to."""
     into.mkdir(parents=True, exist_ok=True)
     for path in machine.logs.rglob("*"):
-        if (real := machine._followed(path)) is not None and real.is_file():
+        if (real := machine.followed(path)) is not None and real.is_file():
             copy = into / path.relative_to(machine.logs)
             copy.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy2(real, copy)

@@ -57,9 +57,9 @@ class OwnMachine(BaseMachine[GuestProcess]):
         self.logs.mkdir()
         self.files = Files(self.home)
         self._file_log = FileLog(
-            self.home, lambda: self.world.now_ns, lambda: self.files._rule is not None
+            self.home, lambda: self.world.now_ns, lambda: self.files.rule is not None
         )
-        self.unflushed = Unflushed(self.files._exists)
+        self.unflushed = Unflushed(self.files.exists)
         self.data_dir = ""
         """The folder whose disk can be faulty, as the process sees it."""
         self.condition: DiskCondition | None = None
@@ -80,7 +80,7 @@ class OwnMachine(BaseMachine[GuestProcess]):
             self._begin_life()
             usual = {"HOME": self.inside, "TMPDIR": f"{PLACE}/{self.temporary.name}"}
             usual |= {"PATH": os.defpath, "TZ": "UTC", **ONE_THREAD}
-            self.process = kind(self, argv, {**usual, **environ}, self._lives)
+            self.process = kind(self, argv, {**usual, **environ}, self.lives)
 
     def kill(self) -> None:
         """Kill the process. What it has written stays."""
@@ -101,17 +101,17 @@ class OwnMachine(BaseMachine[GuestProcess]):
         """Only the program of the clients answers calls; see `sim.programs.clients`."""
         raise NotImplementedError
 
-    def _waits_ns(self) -> list[int]:
-        return [] if self.process is None else self.process._waits_ns()
+    def waits_ns(self) -> list[int]:
+        return [] if self.process is None else self.process.waits_ns()
 
-    def _deadlines_ns(self) -> list[int]:
+    def deadlines_ns(self) -> list[int]:
         """Return when its timers are due on its monotonic clock."""
-        return [] if self.process is None else self.process._deadlines_ns()
+        return [] if self.process is None else self.process.deadlines_ns()
 
-    def _is_busy(self) -> bool:
+    def is_busy(self) -> bool:
         """Whether its process is at work, or a packet is on its way in its network."""
-        is_in_transit = self.network._last_arrival_ns >= self.world.now_ns
-        return is_in_transit or (self.process is not None and self.process._is_busy())
+        is_in_transit = self.network.last_arrival_ns >= self.world.now_ns
+        return is_in_transit or (self.process is not None and self.process.is_busy())
 
     def _hold_timers(self, after_ns: int, until_ns: int) -> None:
         """Hold back the timers that are due in this period, and release all others."""
@@ -120,16 +120,16 @@ class OwnMachine(BaseMachine[GuestProcess]):
 
     def _next_wait_ns(self) -> int:
         """Return how long its process will sleep unless an event wakes it."""
-        return NEVER_NS if self.process is None else self.process._due_ns - self.world.now_ns
+        return NEVER_NS if self.process is None else self.process.due_ns - self.world.now_ns
 
-    def _skip(self, length_ns: int) -> None:
+    def skip(self, length_ns: int) -> None:
         """Let time pass at once."""
-        self.clock._skip(length_ns)
+        self.clock.skip(length_ns)
         if self.process is not None:
-            self.process._skip(length_ns)
+            self.process.skip(length_ns)
         if (sockets := self.sockets) is not None:
             for link, connection in sockets.connections.items():
-                connection._skip((sockets, link), length_ns)
+                connection.skip((sockets, link), length_ns)
 
     @property
     def sockets(self) -> Sockets | None:
@@ -145,16 +145,14 @@ class OwnMachine(BaseMachine[GuestProcess]):
     def restore_power(self, unsynced: str, seed: str) -> dict[str, int]:
         """After a power failure, leave the files that survive; return what was lost."""
         had_none, self.has_no_power = self.has_no_power, False
-        if not had_none or self.process is not None or self._followed(self.home) is None:
+        if not had_none or self.process is not None or self.followed(self.home) is None:
             return {}
         paths = self._file_log.paths()
         facts = self.files.lose_unflushed(unsynced, seed)
         lost = {loss["file"] for loss in facts.get(FILES, {}).get("first", ())}
         operations = self._file_log.take(paths, lost)
         if lost:
-            self.world._power_failures.append(
-                PowerFailure(self.world.now_ns, self.name, operations)
-            )
+            self.world.power_failures.append(PowerFailure(self.world.now_ns, self.name, operations))
         return facts
 
     def lie(self, writeback_s: float | None) -> None:
@@ -163,8 +161,8 @@ class OwnMachine(BaseMachine[GuestProcess]):
 
     def keep_names(self, names: str) -> None:
         """Set which names in the data folder survive a power failure."""
-        self.files._keep_names(names)
-        self.files._watch(self._data())
+        self.files.keep_names(names)
+        self.files.watch(self._data())
 
     def _copy_files(self, into: Path) -> None:
         # Logs reserve far more than they use, and shutil would fill the holes.
@@ -177,7 +175,7 @@ class OwnMachine(BaseMachine[GuestProcess]):
         if with_data:
             self.files.flush_all()
         else:
-            self.files._flush_names()
+            self.files.flush_names()
 
     def _write_back_every(self, period_ns: int) -> None:
         def write_back() -> None:
@@ -186,13 +184,13 @@ class OwnMachine(BaseMachine[GuestProcess]):
 
         self.world.call_at(self.world.now_ns + period_ns, write_back)
 
-    def _can_tear(self, name: str) -> bool:
+    def can_tear(self, name: str) -> bool:
         """Whether a power failure could tear a file of this name in the data folder."""
         data = self._data()
         named = () if data is None else data.rglob(glob.escape(name))
-        return any(path.is_file() and self.files._can_tear(path) for path in named)
+        return any(path.is_file() and self.files.can_tear(path) for path in named)
 
-    def _followed(self, path: Path) -> Path | None:
+    def followed(self, path: Path) -> Path | None:
         """Return where the links in a path lead for the program; None: out of the run's files."""
         root = self.zygote.root.resolve()
         for _ in range(_LINKS_MAX):
@@ -206,7 +204,7 @@ class OwnMachine(BaseMachine[GuestProcess]):
 
     def written_folder(self, folder: PurePosixPath) -> Path | None:
         """Return where labrys finds a folder of the program, if the program can write to it."""
-        if (own := self._followed(self.home / folder)) is not None or not folder.is_absolute():
+        if (own := self.followed(self.home / folder)) is not None or not folder.is_absolute():
             return own
         return None if folder.is_relative_to(PLACE) else self.view().path(folder)
 
@@ -223,7 +221,7 @@ class OwnMachine(BaseMachine[GuestProcess]):
         """Inject a disk fault; see `DiskCondition`."""
         self.mend()
         self.condition = DiskCondition(self.world, wish)
-        self.condition._measure_with(lambda: self.files._taken_bytes(self._data()))
+        self.condition.measure_with(lambda: self.files.taken_bytes(self._data()))
         if self.process is not None:
             self.process.tell_of_disk()
 

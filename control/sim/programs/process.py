@@ -88,14 +88,14 @@ class OwnProcess(GuestProcess):
 
     def _spawn(self, wish: dict[str, Any]) -> tuple[int, int]:
         self._where = self._machine.home.with_suffix(".where")
-        more = {"where": f"{PLACE}/{self._where.name}", "tells": self._machine.files._has_failed()}
+        more = {"where": f"{PLACE}/{self._where.name}", "tells": self._machine.files.has_failed()}
         more["is_node"] = self._machine.is_node
         # The pid has a fixed width, so that it does not move the objects of the process.
         whole = wish | more | {"mounts_of": f"{self._machine.view().pid:010}"}
-        if self._world._on_first_line is None:
+        if self._world.on_first_line is None:
             return self._machine.zygote.fork(whole)
         self._withheld = marshal.dumps(whole)
-        pid, ours = self._machine.zygote._fork()
+        pid, ours = self._machine.zygote.fork_waiting()
         return pid, ours.detach()
 
     def _listen(self) -> None:
@@ -107,8 +107,8 @@ class OwnProcess(GuestProcess):
         self._has_begun = True
         if self._machine.data_dir:  # The guest waits for one turn before it runs the program.
             self.add_event("tick")
-        if self._world._on_first_line is not None:
-            self._world._on_first_line(self.name)
+        if self._world.on_first_line is not None:
+            self._world.on_first_line(self.name)
             self._tell(self._withheld)
 
     def _ask(self, question: str) -> Any:
@@ -182,7 +182,7 @@ class OwnProcess(GuestProcess):
             return facts.st_ino, b""
         with open(path, "rb", buffering=0) as real:
             content = real.readall()
-        self._machine.files._compare(facts.st_ino, content)
+        self._machine.files.compare(facts.st_ino, content)
         return facts.st_ino, content
 
     # ---- what cannot be simulated -------------------------------------------------------------

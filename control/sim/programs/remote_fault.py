@@ -14,7 +14,7 @@ class RemoteFault:
 
     def __init__(self, machine: ClientMachine, kind: str) -> None:
         def call(method: str, node: str) -> Any:
-            return machine._call_within(_FAULT_WITHIN_S, "_call_fault", (kind, method, node), {})
+            return machine.call_within(_FAULT_WITHIN_S, "_call_fault", (kind, method, node), {})
 
         self.apply, self.undo = partial(call, "apply"), partial(call, "undo")
         self.evidence = partial(call, "evidence")

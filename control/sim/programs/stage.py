@@ -11,10 +11,10 @@ from labrys.control.sim.faults.registry import SIM_FAULTS
 from labrys.control.sim.programs.environment import OwnEnvironment
 from labrys.control.sim.programs.guest_choice import Guests, Native
 from labrys.control.sim.programs.machine import OwnMachine
-from labrys.control.sim.programs.system import _system_file, simulated_system
+from labrys.control.sim.programs.system import simulated_system, system_file
 from labrys.control.sim.simulator import SECOND_NS
 from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import Spec, _native_fields
+from labrys.control.spec.spec import Spec, native_fields
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems.roles.stack import parts_of
 
@@ -37,51 +37,51 @@ class OwnStage(BaseStage):
         spec = scenario.spec
         super().__init__(spec, say)
         system = simulated_system(spec.system, scenario.deployed_system)
-        self._guests = Guests(
+        self.guests = Guests(
             _native,
             for_nodes=_has_native_nodes(spec),
             for_clients=spec.native or system._has_native_clients,
         )
-        self.env = self._env = self._environment(scenario, _system_file(spec.system).parent)
+        self.env = self.own_env = self._environment(scenario, system_file(spec.system).parent)
         self.system = scenario.construct(system, self.env)
         self.packages = scenario.faults_on(self.system, SIM_FAULTS)
         self._stop = _stop
-        for machine in self._env.machines.values():
+        for machine in self.own_env.machines.values():
             machine.on_flood = partial(self._end_flood, machine)
 
     def _environment(self, scenario: Scenario, system_folder: Path) -> OwnEnvironment:
         nodes = scenario.spec.node_names
-        return OwnEnvironment(self.world, nodes, self.started_at, system_folder, self._guests)
+        return OwnEnvironment(self.world, nodes, self.started_at, system_folder, self.guests)
 
     def versions(self) -> dict[str, str]:
         """See `Stage`."""
-        native = self._guests.native
-        files = {"files of the program": self._env.checksum}
-        if self._env._client_checksum:
-            files["files of the client"] = self._env._client_checksum
+        native = self.guests.native
+        files = {"files of the program": self.own_env.checksum}
+        if self.own_env.client_checksum:
+            files["files of the client"] = self.own_env.client_checksum
         return files | (native.versions() if native else {})
 
-    def _has_guests_of(self, spec: Spec) -> bool:
+    def has_guests_of(self, spec: Spec) -> bool:
         """Whether the programs so far run on the guests that this test would choose for them."""
-        return self._guests.would_choose_alike(for_nodes=_has_native_nodes(spec))
+        return self.guests.would_choose_alike(for_nodes=_has_native_nodes(spec))
 
-    def _take_over(self, scenario: Scenario, run: RunDirectory) -> None:
+    def take_over(self, scenario: Scenario, run: RunDirectory) -> None:
         """Continue as the backend of another run, whose set-up would have been the same."""
-        self._guests.take_over(scenario.spec, run.path, for_nodes=_has_native_nodes(scenario.spec))
+        self.guests.take_over(scenario.spec, run.path, for_nodes=_has_native_nodes(scenario.spec))
         self.packages = scenario.faults_on(self.system, SIM_FAULTS)
         self._note_start()
-        self._env._started_at = self.started_at
+        self.own_env.started_at = self.started_at
         for part in parts_of(self.system):
-            part._labrys_client_log = run._client_log
-        self._env._client_log = self._env._client_log and run._client_log
+            part._labrys_client_log = run.client_log
+        self.own_env.client_log = self.own_env.client_log and run.client_log
 
-    def _reseed(self, spec: Spec) -> None:
-        super()._reseed(spec)
-        for machine in self._env._all_machines():
+    def reseed(self, spec: Spec) -> None:
+        super().reseed(spec)
+        for machine in self.own_env.all_machines():
             if machine.process is not None:
-                machine.process._reseed()
-        if self._guests.native is not None:
-            self._guests.native.reseed()
+                machine.process.follow_seed()
+        if self.guests.native is not None:
+            self.guests.native.reseed()
 
     def _end_flood(self, machine: OwnMachine, why: str) -> None:
         """Stop the run. While a node logs and logs, hardly any time passes, so it is killed."""
@@ -90,26 +90,26 @@ class OwnStage(BaseStage):
         machine.kill()
         machine.write_text(f"{FLOOD}{why}")
 
-    def _retransmits_for_s(self) -> float:
-        return self._env._tcp._retransmits_for_ns() / SECOND_NS
+    def retransmits_for_s(self) -> float:
+        return self.own_env.tcp.retransmits_for_ns() / SECOND_NS
 
-    def _note_write(self, *, has_succeeded: bool) -> None:
-        if self._guests.native is not None:
-            self._guests.native.note_write(self.world.now_ns, has_succeeded=has_succeeded)
+    def note_write(self, *, has_succeeded: bool) -> None:
+        if self.guests.native is not None:
+            self.guests.native.note_write(self.world.now_ns, has_succeeded=has_succeeded)
 
-    def _note_job(self, *, is_done: bool) -> None:
-        if self._guests.native is not None:
-            self._guests.native._note_job(self.world.now_ns, is_done=is_done)
+    def note_job(self, *, is_done: bool) -> None:
+        if self.guests.native is not None:
+            self.guests.native.note_job(self.world.now_ns, is_done=is_done)
 
-    def _end_delays(self) -> None:
-        if self._guests.native is not None:
-            self._guests.native.end_delays()
-        self._env._end_main_phase()
+    def end_delays(self) -> None:
+        if self.guests.native is not None:
+            self.guests.native.end_delays()
+        self.own_env.end_main_phase()
 
-    def _needs_native(self) -> bool:
-        return self._guests.needs_native
+    def needs_native(self) -> bool:
+        return self.guests.needs_native
 
 
 def _has_native_nodes(spec: Spec) -> bool:
     """Whether even Python programs get the native kernel."""
-    return bool(_native_fields(spec)) or not _SIGNALLING.isdisjoint(spec.fault_kinds)
+    return bool(native_fields(spec)) or not _SIGNALLING.isdisjoint(spec.fault_kinds)

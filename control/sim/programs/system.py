@@ -31,7 +31,7 @@ def simulated_system(name: str, _found: type[ProcessSystem] | None = None) -> ty
     # These classes come before the user's, so their names are mangled and hide none of its own.
     facts["_Simulated__is_built_in"] = not is_file(name)
     facts["_WithSimulatedClients__source"] = source if is_file(name) else name
-    facts["_WithSimulatedClients__file"] = _system_file(name)
+    facts["_WithSimulatedClients__file"] = system_file(name)
     facts["_has_client_command"] = found._has_client_command
     if issubclass(found, Stack):
         facts["classes"] = {role: _simulated_role(found, role) for role in found.classes}
@@ -50,7 +50,7 @@ def _asking_remotely(system: type[ProcessSystem], *callee: str) -> dict[str, Any
     return {name: _remote(*callee, name) for name in asking if hasattr(system, name)}
 
 
-def _system_file(name: str) -> Path:
+def system_file(name: str) -> Path:
     """Return the file that defines a system."""
     return Path(split(name)[0] if is_file(name) else inspect.getfile(find_system(name)))
 
@@ -78,7 +78,7 @@ class _Simulated(ProcessSystem):
             # As on real nodes. Consul and PySyncObj do not flush their first files, and every test
             # with a power failure would find only that.
             for node in self.nodes:
-                self.env._flush_files(node)
+                self.env.flush_files(node)
 
     def _labrys_pause_s(self, waited_s: float) -> float:
         """Ask less often as the wait grows: here waiting is free, and asking is not."""
@@ -107,19 +107,19 @@ class _WithSimulatedClients(_Simulated):
         built_in = () if is_file(self.__source) else (find_system(self.__source).__module__,)
         for part in parts_of(self) if self.env.supervisor.origin is Origin.INSTALLED else ():
             if command := part.start_command(part.nodes[0]):  # once, not for each node
-                self.env._guests.assert_can_start(command)
-        self.env._begin_set_up()
+                self.env.guests.assert_can_start(command)
+        self.env.begin_set_up()
         self.env.begin((*MODULES, *built_in), self.__file)
         self.env.clients.system = self
-        self.env._start_clients(as_written(self))
+        self.env.start_clients(as_written(self))
         homes = {node: self.home(node) for node in self.nodes}
         hosts = self.env.clients.hosts
-        place = self.env._name_for_clients, self.env._client_ports, table_of(os.environ)
+        place = self.env.name_for_clients, self.env.client_ports, table_of(os.environ)
         self.env.clients.call("set_up", self.__source, hosts, homes, self.__settings, *place)
 
     def _end_set_up(self) -> None:
         super()._end_set_up()
-        self.env._begin_main_phase()
+        self.env.begin_main_phase()
 
     def _fault_in_clients(self, kind: str) -> RemoteFault:
         return RemoteFault(self.env.clients, kind)

@@ -161,7 +161,7 @@ class _File(_AtFile):
 
     def will_operate(self, process: GuestProcess, verb: str, name: str) -> None:
         steps = self._steps[process.name]
-        can_tear = verb == "flush" and self._machines[process.name]._can_tear(name)
+        can_tear = verb == "flush" and self._machines[process.name].can_tear(name)
         place = steps.before(verb, name, can_tear=can_tear)
         self._passed_places.add(FILE, process.name, place)
         if not self._seen and self._places.chooses(place, self._waited_s, is_poor=steps.is_first):
@@ -221,7 +221,7 @@ class _AtExchange(_Watch):
 
     def __init__(self, world: World, machines: Mapping[str, OwnMachine]) -> None:
         super().__init__(world, machines)
-        self._exchanges = next(iter(machines.values())).network._exchanges
+        self._exchanges = next(iter(machines.values())).network.exchanges
         self._held: tuple[GuestProcess, Connection] | None = None
 
     def _wait(self, within_ns: float) -> None:
@@ -237,7 +237,7 @@ class _AtExchange(_Watch):
     def detain(self) -> Callable[[], None]:
         assert self._held is not None, "the event has come"
         connection = self._held[1]
-        return connection._sides[connection.ends[self._event == REPLY]].outward._detain()
+        return connection.sides[connection.ends[self._event == REPLY]].outward.detain()
 
     def _place(self, exchange: Exchange) -> str | None:
         """Return the place of an exchange, or None if it is not an event of this watch."""

@@ -128,7 +128,7 @@ class Zygote:
             self._left.callback(self.keeper.end)
             (self.root / _LIBRARY).write_bytes(requirements.library())
             (self.root / Path(SYSTEM).name).mkdir()
-            self._own_files = {self._errors, self._imported, *self.root.iterdir()}
+            self.own_files = {self._errors, self._imported, *self.root.iterdir()}
             self._start()
         except BaseException:
             self._left.close()
@@ -198,12 +198,12 @@ class Zygote:
 
         `wish` has what `labrys.control.sim.programs.guest.life` asks for. Raises MachineError.
         """
-        pid, ours = self._fork()
+        pid, ours = self.fork_waiting()
         told = marshal.dumps(wish)
         ours.sendall(len(told).to_bytes(4, "little") + told)
         return pid, ours.detach()
 
-    def _fork(self) -> tuple[int, socket.socket]:
+    def fork_waiting(self) -> tuple[int, socket.socket]:
         """Start a process that waits for its wish. Raises MachineError."""
         ours, theirs = socket.socketpair()
         with theirs:
@@ -224,7 +224,7 @@ class Zygote:
 
     def tidy_up(self) -> None:
         """Remove the files of a run."""
-        for path in {*self.root.iterdir()} - self._own_files:
+        for path in {*self.root.iterdir()} - self.own_files:
             if path.is_dir() and not path.is_symlink():
                 try:
                     shutil.rmtree(path)

@@ -56,7 +56,7 @@ class SimDisk:
         self._names_durable: dict[Path, Inode] = {}
         self._changes: list[tuple[Path, str, Path, Inode | None]] = []
         self._locks: set[Path] = set()
-        self._trace: Callable[[str], None] | None = None
+        self.trace: Callable[[str], None] | None = None
         """Is told of each change and flush, in words."""
 
     # ---- faults -------------------------------------------------------------------------------
@@ -134,7 +134,7 @@ class SimDisk:
         was = dict(zip(dict.fromkeys(found.names_now.values()), survivors, strict=True))
         before = {str(path): inode for path, inode in self.names_now.items()}
         after = {str(path): (was[new], new) for path, new in found.names_now.items()}
-        return found, facts | losses.listed([*volume._lost(before, after)])
+        return found, facts | losses.listed([*volume.lost(before, after)])
 
     def be_as_broken_as(self, other: "SimDisk") -> None:
         """Take over the faults of the disk that this one replaces."""
@@ -259,9 +259,9 @@ class SimDisk:
         self._changes = rest
 
     def _tell(self, form: str, inode: Inode, *more: object) -> None:
-        if self._trace is not None:
+        if self.trace is not None:
             names = (path.name for path, each in self.names_now.items() if each is inode)
-            self._trace(form.format(next(names, "a file without a name"), *more))
+            self.trace(form.format(next(names, "a file without a name"), *more))
 
     def _flush_names(self) -> None:
         for change in self._changes:

@@ -86,8 +86,8 @@ class SimAdapter(BaseAdapter):
         process = machine.process if machine is not None else None
         world = self._world
         if process is None or not process.is_listening:
-            if world._tracer is not None and machine is not None:
-                world._tracer.lost(CLIENTS, machine.name, "connect", "refused")
+            if world.tracer is not None and machine is not None:
+                world.tracer.lost(CLIENTS, machine.name, "connect", "refused")
             world.sleep(0.0002)
             reason = NewConnectionError(None, "[Errno 111] Connection refused")  # type: ignore[arg-type]
             raise requests.ConnectionError(
@@ -102,12 +102,12 @@ class SimAdapter(BaseAdapter):
             _header(headers, "Labrys-Seq"),
         )
         exchange = Exchange(process)
-        if world._tracer is not None:
+        if world.tracer is not None:
             request = b"%s %s %s" % (method.encode(), call.url, call.body)
-            world._tracer.sent(exchange, CLIENTS, process.name, request)
+            world.tracer.sent(exchange, CLIENTS, process.name, request)
         lines = "".join([f"{name}: {value}\r\n" for name, value in headers.items()])
         head = f"{method} /{path} HTTP/1.1\r\n{lines}\r\n".encode()
-        noted = world._traffic.sent(
+        noted = world.traffic.sent(
             None, host, int(port or 80), head + call.body, current_process.get()
         )
         process.exchanges[exchange] = None
@@ -121,7 +121,7 @@ class SimAdapter(BaseAdapter):
                 "response'))"
             )
         answer = exchange.answer
-        world._traffic.received(noted, b"HTTP/1.1 %d\r\n\r\n%s" % (answer.status, answer.body))
+        world.traffic.received(noted, b"HTTP/1.1 %d\r\n\r\n%s" % (answer.status, answer.body))
         return SimResponse(url, answer)
 
     def close(self) -> None:

@@ -15,7 +15,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from labrys.control.sim.base_machine import Hold
-from labrys.control.sim.raftkv.timer import _is_timer
+from labrys.control.sim.raftkv.timer import is_timer
 
 if TYPE_CHECKING:
     from labrys.control.sim.raftkv.machine import Machine
@@ -70,7 +70,7 @@ class Inbox(ABC):
         if hold in self.holds:
             self.holds.discard(hold)
             if hold is Hold.PAUSE:  # An event loop serves its sockets before its timers.
-                self._held = deque(sorted(self._held, key=lambda event: _is_timer(event[1])))
+                self._held = deque(sorted(self._held, key=lambda event: is_timer(event[1])))
             self.reconsider()
             self._world.call_soon(self._catch_up)
 

@@ -26,7 +26,7 @@ class Link:
         self._back = target.name, source.name
         self._last_ns = 0
         """When the newest packet arrives: no later one overtakes it."""
-        self._unsent: list[Message] = []
+        self.unsent: list[Message] = []
         self._stalled_since: int | None = None
         self._is_choked = False
         """Whether a message was lost so often that the link will break."""
@@ -35,8 +35,8 @@ class Link:
     def send(self, message: Message) -> None:
         """Deliver a message after all earlier ones."""
         world, network = self._world, self._network
-        if world._tracer is not None:
-            world._tracer.sent(self, *self._ends, encode_message(message))
+        if world.tracer is not None:
+            world.tracer.sent(self, *self._ends, encode_message(message))
         due_ns = world.now_ns + network.latency_ns(*self._ends)
         if network.loss or network.lines:
             late_ns = network.resent_ns(*self._ends)
@@ -76,11 +76,11 @@ class Link:
         if self.is_broken:
             self._trace_arrival("the connection was closed")
             return
-        if self._unsent:
-            self._unsent.append(message)
+        if self.unsent:
+            self.unsent.append(message)
             self._trace_drop()
         elif (network.grudge or network.flapped) and network.drops(*self._ends):
-            self._unsent.append(message)
+            self.unsent.append(message)
             self._trace_drop()
             self._stall()
         else:
@@ -98,19 +98,19 @@ class Link:
             self._stall()  # It arrived, but the acknowledgement did not.
 
     def _trace_arrival(self, refusal: str = "") -> None:
-        if self._world._tracer is not None:
-            self._world._tracer.arrived(self, refusal=refusal)
+        if self._world.tracer is not None:
+            self._world.tracer.arrived(self, refusal=refusal)
 
     def _trace_drop(self) -> None:
-        if self._world._tracer is not None:
-            self._world._tracer.dropped(self)
+        if self._world.tracer is not None:
+            self._world.tracer.dropped(self)
 
     def _stall(self) -> None:
         if self._stalled_since is None:
             now_ns = self._world.now_ns
             self._stalled_since = now_ns
             for later_ns in RESEND_NS:
-                self._network._retry(*self._ends, now_ns + later_ns, partial(self._resend, now_ns))
+                self._network.retry(*self._ends, now_ns + later_ns, partial(self._resend, now_ns))
             self._world.call_at(now_ns + STALL_NS, self._give_up, now_ns)
 
     def _resend(self, since_ns: int) -> None:
@@ -118,7 +118,7 @@ class Link:
             return
         if self._network.drops(*self._ends):
             return
-        unsent, self._unsent = self._unsent, []
+        unsent, self.unsent = self.unsent, []
         if not self._network.drops(*self._back):
             self._stalled_since = None
         for message in unsent:

@@ -46,11 +46,11 @@ class Links:
         """See `Peers`."""
         link = self._outgoing.get(peer)
         if link is None:
-            if (tracer := self._world._tracer) is not None:
+            if (tracer := self._world.tracer) is not None:
                 tracer.lost(self._process.name, peer, encode_message(message), "no connection")
             return False
         link.send(message)
-        if (observer := self._network._observer) is not None:
+        if (observer := self._network.observer) is not None:
             observer.has_told(self._process.name, peer)
         return True
 

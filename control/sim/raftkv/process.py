@@ -65,12 +65,12 @@ class Process(Inbox):
         self.wall_ms = machine.clock.wall_ms
         self.reach: ProbeHook = machine.watch.probes.reach
         self._settings = settings
-        self._asides: list[tuple[Callable[[], None], Callable[[], None]]] = []
+        self.asides: list[tuple[Callable[[], None], Callable[[], None]]] = []
         """Background work, the current job first: the work, and the call that follows it."""
         self._is_at_disk = False
         """Whether the current job has reached the disk, and may be waiting there."""
         self._storage: Storage | None = None
-        self._writer: Writer | None = None
+        self.writer: Writer | None = None
         taken_ns = self.rng.randrange(*START_NS)
         if machine.cpu is not None:
             taken_ns = round(taken_ns / machine.cpu.share)
@@ -82,8 +82,8 @@ class Process(Inbox):
         return self.is_alive and self.engine is not None
 
     def _start(self) -> None:
-        if self._world._on_first_line is not None:
-            self._world._on_first_line(self.name)
+        if self._world.on_first_line is not None:
+            self._world.on_first_line(self.name)
         try:
             self._storage = open_storage(self._settings, self.machine.disk)
             self.engine = self.machine.watch.engine(self._settings, self._storage, self)
@@ -102,7 +102,7 @@ class Process(Inbox):
         from labrys.control.sim.raftkv.debugger import debug  # pdb takes long to import
 
         assert self.engine is not None, "it has threads"
-        debug(self.engine, self.machine._violated_at, session)
+        debug(self.engine, self.machine.violated_at, session)
 
     def _debug_start(self, session: Session) -> None:
         from labrys.control.sim.raftkv.debugger import debug_next_call
@@ -145,10 +145,10 @@ class Process(Inbox):
         disk.torn_bytes = self.rng.randrange(256)
         # Each thread that uses the disk continues a little, or not at all.
         pieces: list[Callable[[], object]] = []
-        if self._asides and not self._is_at_disk:
-            pieces.append(self._asides[0][0])
-        if self._writer is not None and not self._writer.is_at_disk:
-            pieces.append(self._writer.carry_out)
+        if self.asides and not self._is_at_disk:
+            pieces.append(self.asides[0][0])
+        if self.writer is not None and not self.writer.is_at_disk:
+            pieces.append(self.writer.carry_out)
         for piece in pieces:
             steps = self.rng.randrange(CRASH_STEPS_MAX)
             disk.crash_at = disk.operations + steps
@@ -158,7 +158,7 @@ class Process(Inbox):
 
     def _die(self) -> None:
         self.is_alive = False
-        self.machine._trace(Kind.END)
+        self.machine.trace(Kind.END)
         self._held.clear()
         if self.machine.condition is not None:
             self.machine.condition.crash()
@@ -176,8 +176,8 @@ class Process(Inbox):
         assert engine is not None
         assert storage is not None
         engine.close()
-        if self._writer is not None:
-            self._writer.flush()
+        if self.writer is not None:
+            self.writer.flush()
         storage.close()
         self.say(event="stop", code=code, term=engine.durable_term, commit=engine.raft.commit)
         self._die()
@@ -205,8 +205,8 @@ class Process(Inbox):
         on_full: Callable[[DiskFull | None], None],
     ) -> "Writer":
         """See `Runtime`."""
-        self._writer = Writer(self, storage, on_done, on_failure, on_full)
-        return self._writer
+        self.writer = Writer(self, storage, on_done, on_failure, on_full)
+        return self.writer
 
     def work_aside(self, work: Callable[[], T], done: Callable[[Future[T]], None]) -> None:
         """See `Runtime`."""
@@ -224,17 +224,17 @@ class Process(Inbox):
             self._is_at_disk = True
             carry_out()
             self._is_at_disk = False
-            del self._asides[0]
+            del self.asides[0]
             self._world.call_soon(self.deliver, done, future)
-            if self._asides:
+            if self.asides:
                 self._begin_aside()
 
-        self._asides.append((carry_out, finish))
-        if len(self._asides) == 1:
+        self.asides.append((carry_out, finish))
+        if len(self.asides) == 1:
             self._begin_aside()
 
     def _begin_aside(self) -> None:
-        _, finish = self._asides[0]
+        _, finish = self.asides[0]
         due_ns = self._world.now_ns + self.rng.randrange(*ASIDE_NS)
         self._world.call_at(due_ns, self.deliver_beside, finish)
 

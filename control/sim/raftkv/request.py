@@ -20,7 +20,7 @@ class Exchange:
         self.answer: Answer | None = None
         self.done = Signal()
         self._asked = NOTHING
-        self._tracer = process.machine.world._tracer
+        self._tracer = process.machine.world.tracer
 
     def begin(self, call: Call) -> None:
         """Pass the request to the engine."""

@@ -17,7 +17,7 @@ def threads_of(process: "Process") -> Iterator[Thread]:
     """Yield them. Between two events no call of the engine is on a stack."""
     if process.engine is None:
         return
-    if (calls := process.machine._violated_at) is not None:
+    if (calls := process.machine.violated_at) is not None:
         frames = [_frame(frame, line) for frame, line in traceback.walk_tb(calls)]
         yield Thread("this call", "has broken the invariant", tuple(reversed(frames)))
     raft = process.engine.raft
@@ -28,18 +28,18 @@ def threads_of(process: "Process") -> Iterator[Thread]:
         f"{raft.commit} of {raft.log.last_index} entries, "
         f"{counted(len(process.exchanges), 'request')} unanswered",
     )
-    if (writer := process._writer) is not None:
-        jobs = len(writer._under_way) + len(writer._waiting)
+    if (writer := process.writer) is not None:
+        jobs = len(writer.under_way) + len(writer.waiting)
         doing = f"waits for the disk, with {counted(jobs, 'job')}" if jobs else "waits for a job"
         yield Thread("log writer", doing)
-    if process._asides:
+    if process.asides:
         yield Thread("snapshots", "waits for the disk")
 
 
 def connections_of(process: "Process") -> Iterator[str]:
     """Yield its links in words."""
     for link in process.links.outgoing():
-        stuck = f": {counted(len(link._unsent), 'message')} not delivered" if link._unsent else ""
+        stuck = f": {counted(len(link.unsent), 'message')} not delivered" if link.unsent else ""
         yield f"connection to {link.target.name}{stuck}"
     yield from (f"connection from {link.source.name}" for link in process.links.incoming())
 

@@ -49,6 +49,6 @@ class ProcessTimer:
             self._callback()
 
 
-def _is_timer(call: Callable[..., object]) -> bool:
+def is_timer(call: Callable[..., object]) -> bool:
     """Whether an event of a process is the end of one of its timers."""
     return isinstance(getattr(call, "__self__", None), ProcessTimer)

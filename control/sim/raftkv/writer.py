@@ -38,8 +38,8 @@ class Writer:
         self._on_failure = on_failure
         self._on_full = on_full
         self._rng = process.rng
-        self._waiting: list[Job | Chore] = []
-        self._under_way: list[Job | Chore] = []
+        self.waiting: list[Job | Chore] = []
+        self.under_way: list[Job | Chore] = []
         self._is_full = False
         self.is_at_disk = False
         """Whether the current job has reached the disk, and may be waiting there."""
@@ -48,7 +48,7 @@ class Writer:
 
     def submit(self, job: Job) -> None:
         """See `LogWriter`."""
-        if job[0] is None and not self._waiting and not self._under_way:
+        if job[0] is None and not self.waiting and not self.under_way:
             if job[1]:
                 self._on_done([job], [])
             return
@@ -56,14 +56,14 @@ class Writer:
 
     def submit_chore(self, chore: Job | Chore) -> None:
         """See `LogWriter`."""
-        self._waiting.append(chore)
-        if not self._under_way:
+        self.waiting.append(chore)
+        if not self.under_way:
             self._begin()
 
     def carry_out(self) -> list[Received]:
         """Do the current job now; raises the errors of the disk."""
         batches = [
-            each[0] for each in self._under_way if isinstance(each, tuple) and each[0] is not None
+            each[0] for each in self.under_way if isinstance(each, tuple) and each[0] is not None
         ]
         received = self._storage.write(batches) if batches else []
         if self._process.is_alive:
@@ -71,9 +71,9 @@ class Writer:
             # If the disk ignores flushes, the node is not to blame.
             unflushed = 0 if machine.disk.lies else machine.disk.unflushed_bytes(LOG_PREFIX)
             machine.watch.store(self._process.name, batches, unflushed)
-            if batches and machine.network._observer is not None:
-                machine.network._observer.has_written(machine.name)
-        for each in self._under_way:
+            if batches and machine.network.observer is not None:
+                machine.network.observer.has_written(machine.name)
+        for each in self.under_way:
             if not isinstance(each, tuple):
                 each()
         return received
@@ -82,15 +82,15 @@ class Writer:
         """Finish all queued jobs for a clean end, except those that hang."""
         if self.is_at_disk or self._has_failed:
             return
-        self._under_way += self._waiting
-        self._waiting.clear()
+        self.under_way += self.waiting
+        self.waiting.clear()
         try:
             self.carry_out()
         except NodeError as error:
             self._process.say(warning="the last writes failed", reason=error)
 
     def _begin(self) -> None:
-        self._under_way, self._waiting = self._waiting, []
+        self.under_way, self.waiting = self.waiting, []
         self._world.call_at(self._due_ns(), self._process.deliver_beside, self._finish)
 
     def _due_ns(self) -> int:
@@ -124,13 +124,13 @@ class Writer:
         if self._is_full:
             self._is_full = False
             self._on_full(None)
-        jobs = [each for each in self._under_way if isinstance(each, tuple)]
-        self._under_way = []
+        jobs = [each for each in self.under_way if isinstance(each, tuple)]
+        self.under_way = []
         # Jobs without disk operations only waited for the earlier ones.
-        idle = [each for each in self._waiting if isinstance(each, tuple) and each[0] is None]
-        if len(idle) == len(self._waiting):
+        idle = [each for each in self.waiting if isinstance(each, tuple) and each[0] is None]
+        if len(idle) == len(self.waiting):
             jobs += idle
-            self._waiting = []
+            self.waiting = []
         else:
             self._begin()
         if jobs:

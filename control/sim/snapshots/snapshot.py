@@ -29,7 +29,7 @@ class Snapshot:
     def __init__(self, env: OwnEnvironment) -> None:
         """Take it. Raises SnapshotError and OSError, after which `env` can only be destroyed."""
         self._env = env
-        machines = env._all_machines()
+        machines = env.all_machines()
         processes = [machine.process for machine in machines if machine.process is not None]
         self._native = [each for each in processes if isinstance(each, NativeProcess)]
         self._recorded = [each for each in processes if isinstance(each, RecordedProcess)]
@@ -43,8 +43,8 @@ class Snapshot:
             if not process.freeze():
                 raise SnapshotError(f"the kernel cannot save {process.name}")
         overlays = [each for machine in self._containers for each in machine.layer.overlays()]
-        root = env._zygote.root
-        skipped = [*env._zygote._own_files, *(each.folder for each in overlays)]
+        root = env.zygote.root
+        skipped = [*env.zygote.own_files, *(each.folder for each in overlays)]
         self._folders = [SavedFolder(root, root / _LINKS, skipped), *self._saved_mounts()]
         self._changes_of_view = env.view.changes()
         self._open_files = [_OpenFiles(process.keeper) for process in self._native]
@@ -61,8 +61,8 @@ class Snapshot:
     def begin_branch(self) -> None:
         """Start all processes again, in a forked process. Raises SnapshotError and OSError."""
         # The files and the zygote belong to the snapshot, so the branch must not remove them.
-        self._of_snapshot, self._env._left = self._env._left, ExitStack()
-        self._env._guests.records = False
+        self._of_snapshot, self._env.left = self._env.left, ExitStack()
+        self._env.guests.records = False
         for machine in self._containers:
             machine.layer.is_held = True
         for process in self._native:

@@ -12,7 +12,11 @@ from labrys.control.base.secrets import masking, sources
 from labrys.control.base.secrets.variables import learn_named
 from labrys.control.environments.backends import backend_of
 from labrys.control.environments.docker.containers import compose
-from labrys.control.environments.docker.containers.compose import Model, _entries, _service_of
+from labrys.control.environments.docker.containers.compose import (
+    Model,
+    entries_of,
+    service_of_entry,
+)
 from labrys.control.environments.docker.containers.discovery import Cluster, obstacle
 from labrys.control.environments.docker.containers.isolation import (
     isolated,
@@ -42,7 +46,7 @@ def cluster_of(spec: Spec) -> Cluster | None:
     where = " with ".join(dict.fromkeys(map(str, files)))
     for name in model["services"]:
         is_node = name in _services_of(entries)
-        if (reason := _obstacle(model, name, entries)) is not None:
+        if (reason := service_obstacle(model, name, entries)) is not None:
             hint = "" if is_node else f", or do not start it: --without {name}"
             raise UsageError(f"{where}: service {name} {reason}{hint}")
     try:
@@ -105,7 +109,7 @@ def _exposed(model: Model, folder: Path) -> set[tuple[str, str, str]]:
     }
 
 
-def _simulated_project(spec: Spec) -> Project:
+def simulated_project(spec: Spec) -> Project:
     """Return the containers that the simulation runs. Raises UsageError and MachineError."""
 
     def read() -> Project:
@@ -123,7 +127,7 @@ def _simulated_project(spec: Spec) -> Project:
 
 
 def _services_of(entries: Sequence[str]) -> list[str]:
-    return [*map(_service_of, entries)]
+    return [*map(service_of_entry, entries)]
 
 
 def _started(files: Sequence[Path], entries: Sequence[str], without: Collection[str]) -> Model:
@@ -134,7 +138,7 @@ def _started(files: Sequence[Path], entries: Sequence[str], without: Collection[
     for entry, node in zip(entries, nodes, strict=True):
         where = f"{files[0]}: --services"
         check_choice("service", node, services, where=where, list_all=True)
-        if entry not in (its := _entries(node, services[node])):
+        if entry not in (its := entries_of(node, services[node])):
             told = f"{len(its)} containers; name {','.join(its) or 'another'}"
             raise UsageError(f"{where}: {entry}: the service {node} has {told}")
     for name in without:
@@ -144,7 +148,7 @@ def _started(files: Sequence[Path], entries: Sequence[str], without: Collection[
                 f"--without {name}: this service is a node under test; remove it from --services "
                 "first"
             )
-    off = {*without, *(name for name in services if not _entries(name, services[name]))}
+    off = {*without, *(name for name in services if not entries_of(name, services[name]))}
     names = _with_needed(services, _wanted(files, model, nodes), off)
     kept = {name: _among(services[name], names) for name in services if name in names}
     return {**model, "services": kept}
@@ -186,7 +190,7 @@ def _among(service: Model, names: Collection[str]) -> Model:
     return kept
 
 
-def _obstacle(model: Model, name: str, entries: Sequence[str]) -> str | None:
+def service_obstacle(model: Model, name: str, entries: Sequence[str]) -> str | None:
     """Return why a test cannot start this service, or not keep faults to it; or None."""
     services, nodes = model["services"], _services_of(entries)
     service = services[name]

@@ -83,7 +83,7 @@ def containers_by_service(named: Named) -> dict[str, list[str]]:
 @lru_cache(maxsize=16)
 def _containers(files: Sequence[Path], *_what_they_depend_on: object) -> dict[str, list[str]]:
     """A suite asks this for each of its tests."""
-    return {name: compose._entries(name, its) for name, its in read(files)["services"].items()}
+    return {name: compose.entries_of(name, its) for name, its in read(files)["services"].items()}
 
 
 def _content(file: Path) -> bytes | None:
@@ -102,7 +102,7 @@ def read(files: Sequence[Path], needed: Collection[str] = ()) -> Model:
     missing = [file for file in files if not os.path.isfile(file)]
     if missing or words is None:  # a missing one gets the error of every other YAML file
         return _checked(YamlFile((missing or files)[0], "compose file").content, files)
-    if compose._is_old(words):
+    if compose.is_old(words):
         model = _checked(yaml_value(_config(files), str(files[0])), files)
         return {**model, SETTING: setting} if (setting := _setting_in(files)) else model
     try:
@@ -118,7 +118,7 @@ def switched_on(files: Sequence[Path], model: Model) -> set[str]:
     """Return the services that compose starts if none is named. Raises UsageError."""
     plain = {name for name, service in model["services"].items() if not service.get("profiles")}
     words = compose.command()
-    if len(plain) == len(model["services"]) or words is None or compose._is_old(words):
+    if len(plain) == len(model["services"]) or words is None or compose.is_old(words):
         return plain
     return {*_config(files, "--services").split()}  # COMPOSE_PROFILES may be in `.env`
 

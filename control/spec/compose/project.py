@@ -10,8 +10,8 @@ from typing import Final
 import msgspec
 
 from labrys.control.environments.docker.containers import project as real_project
-from labrys.control.environments.docker.containers.compose import Model, _service_of
-from labrys.control.environments.docker.containers.discovery import _ENTRY
+from labrys.control.environments.docker.containers.compose import Model, service_of_entry
+from labrys.control.environments.docker.containers.discovery import ENTRY
 from labrys.control.environments.docker.containers.isolation import SETTING
 from labrys.control.environments.docker.containers.jobs import possible_jobs
 from labrys.control.errors import UsageError
@@ -104,18 +104,18 @@ def project_of(model: Model, file: Path, nodes: Mapping[str, str]) -> Project:
     """
     _assert_supported(model, file, nodes)
     given = real_project.one_each(model, file.parent)["services"]
-    entries = {key: service["labels"][_ENTRY] for key, service in given.items()}
+    entries = {key: service["labels"][ENTRY] for key, service in given.items()}
     machines = _machines(entries, nodes)
     owners = {key: _network_owner(given, key) for key in given}
     addresses, gateway = _addresses(model, {key: given[key] for key in sorted({*owners.values()})})
-    jobs = possible_jobs(model, [*map(_service_of, nodes)])
+    jobs = possible_jobs(model, [*map(service_of_entry, nodes)])
     paths = (path for each in given.values() for path in bound_paths(each, only_writable=True))
     changed = {path for path in paths if not file.is_relative_to(path)}
     folders = Folders(changed, hidden_folders(given.values()))
     members = {}
     for key in sorted(given):
         entry, machine = entries[key], machines[key]
-        image = _image(model, _service_of(entry), file.parent)
+        image = _image(model, service_of_entry(entry), file.parent)
         try:
             service = service_of(entry, machine, given[key], image, model, folders)
         except UsageError as error:
@@ -134,7 +134,7 @@ def project_of(model: Model, file: Path, nodes: Mapping[str, str]) -> Project:
                 Need(machines[other], how.get("condition", ""), how.get("required", True))
                 for other, how in given[key]["depends_on"].items()
             ],
-            _service_of(entry) in jobs,
+            service_of_entry(entry) in jobs,
         )
     settings = {each for service in model["services"].values() for each in ignored(service)}
     return Project(members, [*nodes.values()], gateway, sorted(settings))
@@ -145,7 +145,7 @@ def _assert_supported(model: Model, file: Path, nodes: Collection[str]) -> None:
         raise UsageError(f"{file}: {SETTING}: the simulation cannot share {shared[0]}; {INSTEAD}")
     for name, service in model["services"].items():
         if lacking := ", ".join(unsupported(service, model)):
-            is_node = name in map(_service_of, nodes)
+            is_node = name in map(service_of_entry, nodes)
             raise UsageError(
                 f"{file}: service {name}: the simulation does not support {lacking}; remove that"
                 + ("" if is_node else f", leave the service out with --without {name}")

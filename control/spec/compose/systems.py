@@ -24,7 +24,7 @@ def with_volumes(system: type[ProcessSystem], nodes: Collection[str]) -> type[Pr
         role: _of_role(its, has_volumes=role in roles) for role, its in system.classes.items()
     }
     has_data = any(issubclass(each, KeepsData) for each in classes.values())
-    return _derived(system, classes=classes, data_dir=stack._data_dir if has_data else None)
+    return _derived(system, classes=classes, data_dir=stack.data_dir if has_data else None)
 
 
 def _of_role(system: type[ProcessSystem], *, has_volumes: bool) -> type[ProcessSystem]:

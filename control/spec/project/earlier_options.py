@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from labrys.control.nemesis.nemesis import _KINDS
+from labrys.control.nemesis.nemesis import KINDS
 from labrys.control.nemesis.timing.moves.conditions import Condition
 
 if TYPE_CHECKING:
@@ -34,6 +34,6 @@ def _plain(condition: Condition) -> Condition:
 
 
 def _without(kind: str, options: Any) -> Any:
-    if options is None or kind in _KINDS:  # Built-in faults never had the option.
+    if options is None or kind in KINDS:  # Built-in faults never had the option.
         return options
     return {name: value for name, value in options.items() if name != "read_only"}

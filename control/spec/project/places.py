@@ -33,7 +33,7 @@ def in_project(fields: Mapping[str, Any], spec: Path) -> dict[str, Any]:
         if isinstance(several := found[field], list):
             found[field] = [str(place) if _path(each) == file else each for each in several]
         else:
-            found[field] = file_names._joined(place, inside)
+            found[field] = file_names.joined(place, inside)
     for field in OPTIONS:
         if tested is not None and isinstance(options := fields.get(field), dict):
             found[field] = {name: _option(each, folder, tested) for name, each in options.items()}
@@ -50,7 +50,7 @@ def in_sources(fields: Mapping[str, Any], run_dir: Path) -> dict[str, str]:
     """
     tested, names = read_tested(run_dir), sources.names_in(run_dir)
     return {
-        field: file_names._joined(sources.unpacked(run_dir) / name, inside)
+        field: file_names.joined(sources.unpacked(run_dir) / name, inside)
         for field, file, inside in named_files(fields)
         if tested and (name := sources.name_of(Path(tested.started_in, file), names))
     }

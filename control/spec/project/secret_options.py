@@ -30,7 +30,7 @@ from labrys.control.systems.user_code import own_file
 _Spec = TypeVar("_Spec", bound=msgspec.Struct)
 _WITH_VALUES: Final = (*places.OPTIONS, "faults", "fault_plan", "operations", "moves")
 _PUBLIC: Final = ("name", "system", "workload", "compose", "services", "roles", "bug")
-_VARIABLE: Final = re.compile(r"\[masked:([A-Za-z_]\w*)(?:#\d+)?\]")
+VARIABLE: Final = re.compile(r"\[masked:([A-Za-z_]\w*)(?:#\d+)?\]")
 _DIGITS: Final = 4
 """Enough to tell the values of one option apart, too few to confirm a guessed password."""
 
@@ -48,7 +48,7 @@ def with_secrets(spec: _Spec) -> _Spec:
     folders = [file.parent for file in files]
     learn_environment(*folders, *filter(None, map(checkout_around, folders)))
     code = [file for file in files if file.suffix == ".py"]
-    learn_own_code(code, {path for file in code for path in own_file._read.get(str(file), ())})
+    learn_own_code(code, {path for file in code for path in own_file.read.get(str(file), ())})
     for name in _missing(spec):
         if value := os.environ.get(name) or _remembered(name):
             masking.learn_value(name, value)
@@ -94,7 +94,7 @@ def assert_has_secrets(spec: msgspec.Struct) -> None:
 def _missing(spec: msgspec.Struct) -> list[str]:
     """Return the variables that a spec has labels of, but whose values are unknown."""
     text = repr([getattr(spec, field) for field in _WITH_VALUES])
-    return _VARIABLE.findall(masking.Masker().restored(text)) if masking.MARK in text else []
+    return VARIABLE.findall(masking.Masker().restored(text)) if masking.MARK in text else []
 
 
 def _changed(

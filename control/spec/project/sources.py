@@ -41,7 +41,7 @@ def packed(files: Sequence[Path], project: Path) -> bytes:
 
 def names_in(run_dir: Path) -> list[str]:
     """Return the paths in the archive of a run; none if it has none, or a damaged one."""
-    return [name for name, _, _ in _members(run_dir)]
+    return [name for name, _, _ in members(run_dir)]
 
 
 def name_of(file: Path, names: Sequence[str]) -> str | None:
@@ -52,12 +52,12 @@ def name_of(file: Path, names: Sequence[str]) -> str | None:
 
 def contents_of(run_dir: Path) -> dict[str, bytes]:
     """Return the files in the archive of a run, by their paths."""
-    return {name: content for name, content, _ in _members(run_dir)}
+    return {name: content for name, content, _ in members(run_dir)}
 
 
 def unpacked(run_dir: Path) -> Path:
     """Return a folder in the cache with the files of a run's archive. Raises MachineError."""
-    return _in_cache(run_dir / SOURCES, lambda: _members(run_dir))
+    return _in_cache(run_dir / SOURCES, lambda: members(run_dir))
 
 
 def alone(file: Path) -> Path:
@@ -95,7 +95,7 @@ def _unpacked_in() -> Path:
     return cache().with_name("sources")
 
 
-def _members(run_dir: Path) -> list[tuple[str, bytes, bool]]:
+def members(run_dir: Path) -> list[tuple[str, bytes, bool]]:
     """Return path and content of each file, and whether it is executable."""
     try:
         with zipfile.ZipFile(io.BytesIO(read_stored(run_dir / SOURCES))) as archive:

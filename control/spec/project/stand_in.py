@@ -20,20 +20,20 @@ from labrys.control.spec.spec import Spec, resolve
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.control.systems.registry import find_workload
 from labrys.control.systems.user_code.file_names import is_file, split
-from labrys.control.systems.user_code.own_file import _is_codes, _is_patterns, _is_seconds
+from labrys.control.systems.user_code.own_file import is_codes, is_patterns, is_seconds
 from labrys.control.systems.user_code.own_results import is_words
 from labrys.control.systems.user_code.run_code import stand_ins
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.store import Consistency
 
 _SETTINGS: Final[Mapping[str, Callable[[Any], bool]]] = {
-    "crash_logs": _is_patterns,
-    "harmless_logs": _is_patterns,
-    "harmless_exit_logs": _is_patterns,
-    "harmless_exit_codes": _is_codes,
+    "crash_logs": is_patterns,
+    "harmless_logs": is_patterns,
+    "harmless_exit_logs": is_patterns,
+    "harmless_exit_codes": is_codes,
     "harmless_errors": is_words,
-    "progress_within_s": _is_seconds,
-    "keeps_data_s": lambda value: value == math.inf or _is_seconds(value),
+    "progress_within_s": is_seconds,
+    "keeps_data_s": lambda value: value == math.inf or is_seconds(value),
     "followers_refuse": lambda value: isinstance(value, bool),
     "allows_stale_reads": lambda value: isinstance(value, bool),
 }

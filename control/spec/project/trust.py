@@ -54,7 +54,7 @@ def assert_may_start(fields: Mapping[str, Any], run_dir: Path) -> None:
     run = _Run(run_dir, fields)
     for field, file, _ in places.named_files(fields):
         is_unused = field == "compose" and fields.get("attach")
-        if os.path.exists(file) and not is_unused and str(file.absolute()) not in own_file._loaded:
+        if os.path.exists(file) and not is_unused and str(file.absolute()) not in own_file.loaded:
             # The nodes could be given whatever lies beside a copy in the run's folder.
             run.assert_allowed(str(file), partial(run.has_users, file, or_copy=False))
     for name, value in _commands(fields):

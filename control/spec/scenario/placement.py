@@ -30,7 +30,7 @@ from labrys.control.systems.user_code.file_names import short_name
 if TYPE_CHECKING:
     from labrys.control.spec.spec import Spec
 
-_MAELSTROM: Final = "maelstrom"
+MAELSTROM: Final = "maelstrom"
 _HOST = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*")
 
 
@@ -170,7 +170,7 @@ def with_only_env(spec: Spec, system: type[ProcessSystem]) -> Spec:
         raise UsageError(f"--env {spec.env}: needs --compose FILE or --attach, and --services")
     if not backend.has_network:
         raise UsageError(
-            f"--env {spec.env}: has no network, so it only works with --system {_MAELSTROM}; use "
+            f"--env {spec.env}: has no network, so it only works with --system {MAELSTROM}; use "
             "--env netns, docker or sim"
         )
     if host_of(system) and not backend.is_simulated:

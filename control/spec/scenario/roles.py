@@ -70,9 +70,7 @@ def in_compose(
         for service in services:
             where = f"{file}: role {name}"
             check_choice("service", service, containers, where=where, list_all=True)
-        its = [
-            each for one in services or _named_like(name, containers) for each in containers[one]
-        ]
+        its = [each for one in services or named_like(name, containers) for each in containers[one]]
         if not its:
             raise UsageError(
                 f"{file}: has no container for the role {name}; set Role(service=...) to one of "
@@ -100,7 +98,7 @@ def assert_placed(counts: Mapping[str, int], flag: str, places: Sequence[str]) -
         )
     for node, place in zip(nodes, places, strict=True):
         ends = [place, *(place[cut.end() :] for cut in re.finditer("[-_]", place))]  # shop-app-1
-        alike = [role for role in counts if _named_like(role, ends)]
+        alike = [role for role in counts if named_like(role, ends)]
         if alike and role_of(node) not in alike:
             raise UsageError(
                 f"{flag}: {place} would be used for {node}, but its name suggests another role; "
@@ -108,7 +106,7 @@ def assert_placed(counts: Mapping[str, int], flag: str, places: Sequence[str]) -
             )
 
 
-def _named_like(role: str, names: Iterable[str]) -> list[str]:
+def named_like(role: str, names: Iterable[str]) -> list[str]:
     """Return the names that are those of a role, by their number: `app`, `app1`, `app-2`."""
     own = re.compile(role.replace("_", "[-_]") + "[-_:]?([0-9]*)")
     numbers = {name: int(fit[1] or 0) for name in names if (fit := own.fullmatch(name))}

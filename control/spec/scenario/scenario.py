@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from labrys.checkers.run.facts.after_heal import Declared
 from labrys.control.base.node_names import by_role, role_of
-from labrys.control.clients.router import _is_stateless
+from labrys.control.clients.router import is_stateless
 from labrys.control.environments.backends import Backend, backend_for
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
@@ -77,7 +77,7 @@ class Scenario:
             of_system = {**self.system.option_defaults, **spec.system_options}
             if level := self.system.transaction_level(of_system):
                 given = {"level": level, **given}
-        if isinstance(self.workload, PromiseWorkload) and self._finds_old_data:
+        if isinstance(self.workload, PromiseWorkload) and self.finds_old_data:
             if self.workload.has_one_object:
                 raise UsageError(
                     f"workload {self.workload.name}: the model assumes that the whole service "
@@ -112,7 +112,7 @@ class Scenario:
         return READ_WRITE.needs <= {*self.system.offers} and not is_marked
 
     @property
-    def _finds_old_data(self) -> bool:
+    def finds_old_data(self) -> bool:
         is_kept = self.spec.attach or self.system.data_outlives_runs
         return is_kept and not self.backend.is_simulated
 
@@ -145,9 +145,9 @@ class Scenario:
         """The containers of a compose file that is simulated. Its images are built if need be."""
         if not (self.backend.simulates_containers and self.spec.compose):
             return None
-        from labrys.control.spec.compose.file import _simulated_project
+        from labrys.control.spec.compose.file import simulated_project
 
-        return _simulated_project(self.spec)
+        return simulated_project(self.spec)
 
     @cached_property
     def deployed_system(self) -> type[ProcessSystem]:
@@ -200,7 +200,7 @@ class Scenario:
     @cached_property
     def final_readers(self) -> int:
         """How many workers do the final reads. Most workers of moves are only there for bursts."""
-        is_spare = self.spec.moves is not None and _is_stateless(self.workload)
+        is_spare = self.spec.moves is not None and is_stateless(self.workload)
         workers = self.spec.concurrency
         return min(workers, len(self.client_nodes)) if is_spare else workers
 
@@ -219,7 +219,7 @@ class Scenario:
         """Construct a variant of the system's class, such as the one for a simulator."""
         spec = self.spec
         system = variant(env, seed=set_up.seed_of(spec), bug=spec.bug, options=spec.system_options)
-        if spec._aims_at_leader:
+        if spec.aims_at_leader:
             system._observe_leader()
         if self.backend.uses_given_containers:
             vars(system)["data_outlives_runs"] = True

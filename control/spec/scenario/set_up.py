@@ -45,4 +45,4 @@ def can_be_shared(scenario: Scenario) -> bool:
 def facts_of(spec: Spec) -> dict[str, Any]:
     """Return all that the set-up of a test depends on, except for how its threads take turns."""
     fields = {k: v for k, v in msgspec.to_builtins(spec).items() if k not in _AFTER_SET_UP}
-    return fields | {"ages": Age.kind in spec.fault_kinds, "aims": spec._aims_at_leader}
+    return fields | {"ages": Age.kind in spec.fault_kinds, "aims": spec.aims_at_leader}

@@ -24,7 +24,7 @@ from labrys.control.nemesis.events.events import MAINTENANCE, is_in_first_start
 from labrys.control.nemesis.nemesis import (
     Faults,
     Nemesis,
-    _assert_can_cut,
+    assert_can_cut,
     assert_supported,
     needs_of,
     packages_for,
@@ -33,7 +33,7 @@ from labrys.control.nemesis.nemesis import (
 from labrys.control.nemesis.targets.target_words import role_in, words_in
 from labrys.control.nemesis.timing import pivots
 from labrys.control.nemesis.timing.episodes.application import ApplicationRounds
-from labrys.control.nemesis.timing.fault_plan import _check_names, check_plan
+from labrys.control.nemesis.timing.fault_plan import check_names, check_plan
 from labrys.control.nemesis.timing.isolation_writes import IsolationWrites
 from labrys.control.nemesis.timing.maintenance import MaintenanceRounds
 from labrys.control.nemesis.timing.moves import moves
@@ -99,11 +99,11 @@ class FixedTimes:
             own = scenario.workload
             play = own.playing if isinstance(own, PromiseWorkload) else operation_plan.play
             clients = generator.clients(play(spec.operations, spec.concurrency))
-        elif spec._is_flat_out:
+        elif spec.is_flat_out:
             clients = workload_operations(scenario, steering)
         else:  # In this order, the workload's generator is called only when an operation is due.
             operations = workload_operations(scenario, steering)
-            clients = generator.stagger(1 / spec._ops_per_s, operations)
+            clients = generator.stagger(1 / spec.ops_per_s, operations)
         both = generator.any_of(clients, generator.nemesis(self._faults(nemesis)))
         draws_registers = scenario.exposing is not None and spec.operations is None
         # Stored simulated runs are replayed from their seeds, so their operations must not change.
@@ -125,7 +125,7 @@ class Listed(FixedTimes):
         spec = self.spec
         for number, fault in enumerate(spec.fault_plan, start=1):
             parse_faults({fault.kind: fault.options}, spec.node_names, packages_for(spec.system))
-            _check_names(number, fault.kind, fault.plan or {}, spec.node_names)
+            check_names(number, fault.kind, fault.plan or {}, spec.node_names)
         check_plan(spec.fault_plan, spec.time_limit)
 
     def _faults(self, nemesis: Nemesis) -> Generator:
@@ -260,7 +260,7 @@ class Moves(FixedTimes):
     def _spared(self) -> set[str]:
         """The roles that one of the test's faults has to leave alone."""
         system, packages = find_system(self.spec.system), packages_for(self.spec.system)
-        return {role for kind in self.spec.fault_kinds for role in packages[kind]._spared(system)}
+        return {role for kind in self.spec.fault_kinds for role in packages[kind].spared(system)}
 
     @property
     def moves(self) -> list[moves.Move]:
@@ -300,7 +300,7 @@ class Moves(FixedTimes):
                 try:
                     parse_faults(given, spec.node_names, packages_for(spec.system))
                     assert_supported(condition.kind, given[condition.kind], spec.system)
-                    _assert_can_cut(given, self._backend.env, spec.system)
+                    assert_can_cut(given, self._backend.env, spec.system)
                 except UsageError as error:
                     problem = str(error).removeprefix("faults: ")
                     raise UsageError(f"moves: move {number}: under: {problem}") from error
@@ -501,12 +501,12 @@ def _in_rounds(
     clients = load or workload_operations(scenario, steering)
     has_promise = bool(spec.progress_within or scenario.system.progress_within_s)
     keeps_rate = has_promise or (spec.fault_rounds is None and script is not MaintenanceRounds)
-    return nemesis._in_rounds(
+    return nemesis.in_rounds(
         script,
         spec.timetable,
         clients,
         progress,
-        spec._ops_per_s,
+        spec.ops_per_s,
         keeps_rate=keeps_rate,
         steering=steering,
     )

@@ -23,7 +23,7 @@ class LeftOut(msgspec.Struct, frozen=True):
 
     def in_words(self) -> str:
         """Return its name and the reason."""
-        return f"{self.file} ({f'{_size(self.size)}, ' if self.size else ''}{self.why})"
+        return f"{self.file} ({f'{size_in_words(self.size)}, ' if self.size else ''}{self.why})"
 
 
 class KeptNode(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -44,7 +44,7 @@ class KeptNode(msgspec.Struct, frozen=True, omit_defaults=True):
         """Return the files that were left out, in words."""
         words = [each.in_words() for each in self.left_out[:_NAMED_MAX]]
         if more := self.left_out_files - len(words):
-            words.append(f"and {more} more, {_size(self.left_out_size)} in all: see {NOTE}")
+            words.append(f"and {more} more, {size_in_words(self.left_out_size)} in all: see {NOTE}")
         return ", ".join(words)
 
 
@@ -60,7 +60,7 @@ class KeptData(msgspec.Struct, frozen=True):
         copied = {node: kept for node, kept in self.nodes.items() if kept.problem is None}
         if copied:
             files = counted(sum(kept.files for kept in copied.values()), "file")
-            size = _size(sum(kept.size for kept in copied.values()))
+            size = size_in_words(sum(kept.size for kept in copied.values()))
             yield (
                 f"{folder}: {files} from {', '.join(copied)}, copied at the end of the run, {size}"
             )
@@ -95,7 +95,7 @@ def _alike(texts: Mapping[str, str | None]) -> dict[str, list[str]]:
     return nodes
 
 
-def _size(size_bytes: int) -> str:
+def size_in_words(size_bytes: int) -> str:
     for unit, name in ((1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")):
         if size_bytes >= unit:
             return f"{size_bytes / unit:.1f} {name}"

@@ -75,7 +75,7 @@ def write_sealed(run_dir: Path, tested: Tested, fields: Mapping[str, Any]) -> No
 
 def record_of(run_dir: Path, spec: Spec, used: Iterable[Path] = ()) -> Tested:
     """Return what a run of this test has on this machine, with the further files `used`."""
-    named, project = _named(spec), project_of(spec)
+    named, project = files_named_by(spec), project_of(spec)
     code = with_imported(file for file in named if file.suffix == ".py")
     others = (Path(os.path.normpath(file)) for file in (*code, *used, *read_at_load(spec)))
     checksums = _checksums(
@@ -107,14 +107,14 @@ def record_of(run_dir: Path, spec: Spec, used: Iterable[Path] = ()) -> Tested:
 
 def read_at_load(spec: Spec) -> list[Path]:
     """Return the paths that the Python files of a test tried to read when they were loaded."""
-    read = (sorted(own_file._read.get(str(file), ())) for file in _named(spec))
+    read = (sorted(own_file.read.get(str(file), ())) for file in files_named_by(spec))
     return [Path(path) for paths in read for path in paths]
 
 
 def project_of(spec: Spec) -> Path:
     """Return the folder that has the files of a resolved test."""
     here = Path.cwd()
-    files = (Path(os.path.normpath(file)) for file in _named(spec))
+    files = (Path(os.path.normpath(file)) for file in files_named_by(spec))
     file = next((file for file in files if not is_installed(file)), None)
     if file is None:
         return checkout_around(here) or here
@@ -124,12 +124,12 @@ def project_of(spec: Spec) -> Path:
 
 def tested_checkout(specs: Sequence[Spec]) -> tuple[Path | None, Checkout]:
     """Return the top folder and the state of the checkout that these tests run, if there is one."""
-    project = project_of(next(filter(_named, specs), specs[0]))
-    named = sorted({file for spec in specs for file in _named(spec)})
+    project = project_of(next(filter(files_named_by, specs), specs[0]))
+    named = sorted({file for spec in specs for file in files_named_by(spec)})
     return _top_of(project), _checkout(project, named)
 
 
-def _named(spec: Spec) -> list[Path]:
+def files_named_by(spec: Spec) -> list[Path]:
     fields = {field: getattr(spec, field) for field in places.FILES}
     return [file.absolute() for _, file, _ in places.named_files(fields)]
 

@@ -54,7 +54,7 @@ class Consul(PackagedSystem, HasLimits):
         "snapshot-interval-ms": 0,
         "trailing-entries": 0,
     }
-    _limits: ClassVar = {
+    limits: ClassVar = {
         "snapshot-entries": (10, 50),
         "snapshot-interval-ms": (500, 2000),
         "trailing-entries": (5, 20),

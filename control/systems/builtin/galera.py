@@ -64,7 +64,7 @@ class Galera(AsInstalled, HasLimits):
         "isolation": "repeatable-read",
         "gcache-kib": 0,
     }
-    _limits: ClassVar = {"gcache-kib": (16, 128)}
+    limits: ClassVar = {"gcache-kib": (16, 128)}
 
     @classmethod
     def transaction_level(cls, options: Mapping[str, Option]) -> str | None:

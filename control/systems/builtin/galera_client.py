@@ -56,7 +56,7 @@ ON DUPLICATE KEY UPDATE v = CAST(v AS INTEGER) + CAST(VALUES(v) AS INTEGER) RETU
         """An operation may take `timeout_s`."""
         self._endpoint = endpoint
         self._timeout_s = timeout_s
-        self._deadline = 0.0
+        self.deadline = 0.0
         self._connection: Any = None
 
     def open(self) -> None:
@@ -70,37 +70,37 @@ ON DUPLICATE KEY UPDATE v = CAST(v AS INTEGER) + CAST(VALUES(v) AS INTEGER) RETU
 
     def status(self) -> dict[str, str]:
         """Return what the server says of its cluster."""
-        return dict(self._do("SHOW STATUS LIKE 'wsrep_%'")[0])
+        return dict(self.do("SHOW STATUS LIKE 'wsrep_%'")[0])
 
     def make_table(self) -> None:
         """Create the table if it does not exist."""
-        self._do(self.make_sql)
+        self.do(self.make_sql)
 
     def get(self, key: str) -> Any:
         """Return the value, or None."""
-        return value_in(self._do(self.get_sql, key)[0])
+        return value_in(self.do(self.get_sql, key)[0])
 
     def put(self, key: str, value: Any) -> None:
         """Set the value."""
-        self._do(self.put_sql, key, json.dumps(value))
+        self.do(self.put_sql, key, json.dumps(value))
 
     def delete(self, key: str) -> None:
         """Remove the key. DefiniteError `not-found` if it does not exist."""
-        if not self._do(self.delete_sql, key)[1]:
+        if not self.do(self.delete_sql, key)[1]:
             raise confirmed_refusal(self.get, key)
 
     def cas(self, key: str, expect: Any, value: Any) -> None:
         """Set the value if it is `expect`; otherwise DefiniteError `mismatch` or `not-found`."""
-        if not self._do(self.cas_sql, json.dumps(value), key, json.dumps(expect))[1]:
+        if not self.do(self.cas_sql, json.dumps(value), key, json.dumps(expect))[1]:
             raise confirmed_refusal(self.get, key, expect)
 
     def append(self, key: str, value: Any) -> None:
         """Append to the list under the key; creates it if it does not exist."""
-        self._do(self.append_sql, key, json.dumps(value))
+        self.do(self.append_sql, key, json.dumps(value))
 
     def add(self, key: str, delta: int) -> int:
         """Add to the number under the key (0 if it does not exist), and return the sum."""
-        return int(value_in(self._do(self.add_sql, key, delta)[0]))
+        return int(value_in(self.do(self.add_sql, key, delta)[0]))
 
     def txn(self, ops: Sequence[Sequence[Any]]) -> list[list[Any]]:
         """Do all ops in one transaction, a statement for each; see `KeyValue.txn`."""
@@ -121,7 +121,7 @@ ON DUPLICATE KEY UPDATE v = CAST(v AS INTEGER) + CAST(VALUES(v) AS INTEGER) RETU
         """
         statement = re.sub(_UPSERT, "ON DUPLICATE KEY UPDATE", statement)
         statement = re.sub(r"\bexcluded\.(\w+)", r"VALUES(\1)", statement)
-        rows, _ = self._do(statement)
+        rows, _ = self.do(statement)
         return [[int(v) if isinstance(v, Decimal) else v for v in row] for row in rows]
 
     def _do_all(self, statements: Iterable[Sequence[Any]]) -> list[Any]:
@@ -136,7 +136,7 @@ ON DUPLICATE KEY UPDATE v = CAST(v AS INTEGER) + CAST(VALUES(v) AS INTEGER) RETU
         self._end("COMMIT")
         return found
 
-    def _do(self, statement: str, *values: Any) -> tuple[Any, int]:
+    def do(self, statement: str, *values: Any) -> tuple[Any, int]:
         """Run a statement that is a transaction by itself."""
         self._connect()
         return self._end(statement, *values)
@@ -158,14 +158,14 @@ ON DUPLICATE KEY UPDATE v = CAST(v AS INTEGER) + CAST(VALUES(v) AS INTEGER) RETU
     def _run(self, statement: str, *values: Any) -> tuple[Any, int]:
         """Return the rows, and how many were found."""
         # The driver has one timeout for each answer, but all statements have one deadline.
-        self._connection._read_timeout = max(self._deadline - time.monotonic(), _LEAST_S)
+        self._connection._read_timeout = max(self.deadline - time.monotonic(), _LEAST_S)
         with self._connection.cursor() as cursor:
             count = cursor.execute(statement, values or None)
             return cursor.fetchall(), count
 
     def _connect(self) -> None:
         """Connect, unless connected. Any error here is definite: nothing was sent."""
-        self._deadline = time.monotonic() + self._timeout_s
+        self.deadline = time.monotonic() + self._timeout_s
         if self._connection is not None:
             return
         host, port = self._endpoint

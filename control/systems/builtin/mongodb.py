@@ -50,7 +50,7 @@ class MongoDb(PackagedSystem, HasLimits):
         "majority-writes": True,
         "checkpoint-s": 0,
     }
-    _limits: ClassVar = {"checkpoint-s": (1, 3)}
+    limits: ClassVar = {"checkpoint-s": (1, 3)}
 
     @classmethod
     def transaction_level(cls, options: Mapping[str, Option]) -> str | None:

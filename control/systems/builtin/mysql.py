@@ -77,7 +77,7 @@ class MySql(PackagedSystem, HasLimits):
         "isolation": "repeatable-read",
         "binlog-kib": 0,
     }
-    _limits: ClassVar = {"binlog-kib": (4, 32)}
+    limits: ClassVar = {"binlog-kib": (4, 32)}
 
     @classmethod
     def transaction_level(cls, options: Mapping[str, Option]) -> str | None:

@@ -46,7 +46,7 @@ ON DUPLICATE KEY UPDATE v = CAST(CAST(v AS SIGNED) + CAST(VALUES(v) AS SIGNED) A
 
     def primary(self) -> Endpoint:
         """Return the primary of the server's group. Raises UnavailableError without one."""
-        rows, _ = self._do(_PRIMARY)
+        rows, _ = self.do(_PRIMARY)
         if not rows:
             raise UnavailableError("no-primary")
         return rows[0][0], int(rows[0][1])
@@ -76,15 +76,15 @@ class GroupClient(MySqlClient):
 
     def states(self) -> list[str]:
         """Return the states of all members, according to the node's server."""
-        return [state for (state,) in self._own._do(f"SELECT member_state FROM {_MEMBERS}")[0]]
+        return [state for (state,) in self._own.do(f"SELECT member_state FROM {_MEMBERS}")[0]]
 
     def version(self) -> str:
         """Return the version of the node's server."""
-        return str(self._own._do("SELECT VERSION()")[0][0][0])
+        return str(self._own.do("SELECT VERSION()")[0][0][0])
 
     def view_as_primary(self) -> tuple[int, ...] | None:
         """Return the number of the group's view if the node's server is the primary."""
-        rows, _ = self._own._do(_VIEW)
+        rows, _ = self._own.do(_VIEW)
         return tuple(map(int, rows[0][0].split(":"))) if rows else None
 
     def _connect(self) -> None:
@@ -98,4 +98,4 @@ class GroupClient(MySqlClient):
             super().close()
             self._endpoint = primary
         super()._connect()
-        self._deadline = self._own._deadline  # one for both
+        self.deadline = self._own.deadline  # one for both

@@ -18,7 +18,7 @@ from labrys.control.errors import ClusterError, UsageError
 from labrys.control.systems.builtin.nats_client import STREAM, NatsClient
 from labrys.control.systems.builtin.pinned import DIGESTS, pinned
 from labrys.control.systems.clients.wire import Wire
-from labrys.control.systems.health import _remove_durably, stored_write_problem
+from labrys.control.systems.health import remove_durably, stored_write_problem
 from labrys.control.systems.process_system import Access, Option, ProcessSystem
 from labrys.workloads.client import IndefiniteError, UnavailableError
 from labrys.workloads.store import Consistency
@@ -176,7 +176,7 @@ jetstream {{ store_dir: "{self.data_dir(node)}", sync_interval: "{self.options["
     def make_newcomer(self, node: str) -> None:
         """Delete the replica of a dead server. It stays a member of the cluster of servers."""
         folder = f"{self.data_dir(node)}/jetstream"
-        _remove_durably(self, node, folder, "*/streams/* */_js_/[SC]-*")
+        remove_durably(self, node, folder, "*/streams/* */_js_/[SC]-*")
 
     def knows_removal(self, node: str, removed: Sequence[str]) -> bool:
         """Return whether the leader that the server reaches has no replicas on these nodes."""
@@ -201,7 +201,7 @@ jetstream {{ store_dir: "{self.data_dir(node)}", sync_interval: "{self.options["
         try:
             with closing(NatsClient(self.endpoint(node), _STATUS_TIMEOUT_S)) as client:
                 client.open()
-                return client._administer(request, body)
+                return client.administer(request, body)
         except (UnavailableError, IndefiniteError) as error:
             return {"error": str(error)}
 

@@ -83,7 +83,7 @@ class NatsClient:
         """Return the answer to the creation of the stream."""
         return self._ask(f"$JS.API.STREAM.CREATE.{_NAME}", settings)
 
-    def _administer(self, request: str, body: Any = None) -> dict[str, Any]:
+    def administer(self, request: str, body: Any = None) -> dict[str, Any]:
         """Return the answer to a request about the stream, such as `INFO`."""
         return self._ask(f"$JS.API.STREAM.{request}.{_NAME}", body or {})
 

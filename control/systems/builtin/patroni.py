@@ -43,7 +43,7 @@ class Patroni(AsInstalled, HasLimits):
         "ttl": 0,
         "checkpoint-s": 0,
     }
-    _limits: ClassVar = {"checkpoint-s": (30,)}
+    limits: ClassVar = {"checkpoint-s": (30,)}
     """PostgreSQL accepts no shorter interval."""
 
     @classmethod

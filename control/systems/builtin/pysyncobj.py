@@ -34,7 +34,7 @@ class PySyncObj(HasLimits):
         "journal": True,
         "snapshot-entries": 0,
     }
-    _limits: ClassVar = {"snapshot-entries": (10, 30, 100)}
+    limits: ClassVar = {"snapshot-entries": (10, 30, 100)}
     pypi_package = "pysyncobj"
 
     @classmethod

@@ -58,7 +58,7 @@ class RabbitMq(AsInstalled, HasLimits):
         "wal-bytes": 0,
         "segment-entries": 0,
     }
-    _limits: ClassVar = {
+    limits: ClassVar = {
         "wal-bytes": (16384, 131072),
         "segment-entries": (16, 128),
     }

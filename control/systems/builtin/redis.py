@@ -66,7 +66,7 @@ class Redis(PackagedSystem, HasLimits):
         "aof-rewrite-kib": 0,
         "backlog-kib": 0,
     }
-    _limits: ClassVar = {
+    limits: ClassVar = {
         "aof-rewrite-kib": (1, 8),
         "backlog-kib": (16, None),
     }

@@ -43,7 +43,7 @@ class ZooKeeper(AsInstalled, HasLimits):
         "snapshot-entries": 0,
         "preallocate-kib": 0,
     }
-    _limits: ClassVar = {
+    limits: ClassVar = {
         "snapshot-entries": (10, 30, 100),
         "preallocate-kib": (16, None),
     }

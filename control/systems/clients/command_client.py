@@ -19,7 +19,7 @@ from typing import Any, Final
 
 import msgspec
 
-from labrys.checkers.run.errors import _BAD_COMPLETION, _CLIENT_ENDED, _CLIENT_STARTS
+from labrys.checkers.run.errors import BAD_COMPLETION, CLIENT_ENDED, CLIENT_STARTS
 from labrys.control.errors import ClusterError
 from labrys.control.systems.clients.line_process import LineProcess
 from labrys.control.systems.process_system import Access, ProcessSystem
@@ -69,7 +69,7 @@ class CommandClient:
         """See `Messenger`."""
         process = self._await_init(self._access.left_s() / 2)
         if self._init_due_s is not None:
-            raise UnavailableError(_CLIENT_STARTS, "it has not answered init yet", reconnects=True)
+            raise UnavailableError(CLIENT_STARTS, "it has not answered init yet", reconnects=True)
         self._send(process, body)
         answer = self._answer(process, self._access.left_s() + _GRACE_S)
         if answer is None:
@@ -108,7 +108,7 @@ class CommandClient:
             raise UnavailableError(error.code, error.message)
         else:
             shown = _shown(msgspec.json.encode(answer))
-            raise self._given_up(process, _BAD_COMPLETION, f"answered init with {shown}")
+            raise self._given_up(process, BAD_COMPLETION, f"answered init with {shown}")
 
     def _start(self) -> LineProcess:
         if self._is_closed:
@@ -120,7 +120,7 @@ class CommandClient:
         try:
             process = self._process = LineProcess(argv, _folder(system), log)
         except (OSError, ValueError) as error:
-            raise _BrokenError(_CLIENT_ENDED, _not_started(argv[0], system, error)) from None
+            raise _BrokenError(CLIENT_ENDED, _not_started(argv[0], system, error)) from None
         self._msg_id, self._init_due_s = 0, time.monotonic() + START_S
         self._send(process, init)
         return process
@@ -152,7 +152,7 @@ class CommandClient:
         try:
             line = process.read(timeout_s)
         except EOFError as end:
-            raise self._given_up(process, _CLIENT_ENDED, str(end)) from None
+            raise self._given_up(process, CLIENT_ENDED, str(end)) from None
         if line is None:
             return None
         try:
@@ -162,11 +162,11 @@ class CommandClient:
                 f"printed {_shown(line)}, which is not a valid message ({error}); log to standard "
                 "error"
             )
-            raise self._given_up(process, _BAD_COMPLETION, what) from None
+            raise self._given_up(process, BAD_COMPLETION, what) from None
         replied = body.get("in_reply_to")
         if type(replied) is not int or replied != self._msg_id:
             what = f"printed a body whose in_reply_to is not {self._msg_id}: {_shown(line)}"
-            raise self._given_up(process, _BAD_COMPLETION, what)
+            raise self._given_up(process, BAD_COMPLETION, what)
         return body
 
     def _given_up(self, process: LineProcess, code: str, what: str) -> IndefiniteError:

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 import msgspec
 
-from labrys.checkers.run.errors import _BAD_ANSWER
+from labrys.checkers.run.errors import BAD_ANSWER
 from labrys.workloads.client import IndefiniteError
 from labrys.workloads.network.http_answer import Pieces, TooLongError
 from labrys.workloads.network.sockets import has_news
@@ -40,9 +40,7 @@ class JsonStream:
         with self._closed_by_errors():
             while b"\n" not in (text := self._text.lstrip()):
                 if len(text) > self._bytes_max:
-                    raise TooLongError(
-                        _BAD_ANSWER, f"a line is longer than {self._bytes_max} bytes"
-                    )
+                    raise TooLongError(BAD_ANSWER, f"a line is longer than {self._bytes_max} bytes")
                 if not (self._pieces.has_more or has_news(self._socket, max(within_s, 0))):
                     return None
                 if not (piece := self._pieces.next()):
@@ -53,9 +51,9 @@ class JsonStream:
                 return msgspec.json.decode(line)
             except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
                 problem = f"a line of the stream is not JSON ({error}): {line[:200]!r}"
-                raise IndefiniteError(_BAD_ANSWER, problem) from error
+                raise IndefiniteError(BAD_ANSWER, problem) from error
 
-    def _probe(self) -> None:
+    def probe(self) -> None:
         """Let the kernel find out whether the server still has this connection.
 
         A fault may have dropped the packet that ended it. If so, `next` soon raises an error.

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from labrys.checkers.promises.promise import NOT_YET, Kind, Method, place_of, shown
 from labrys.checkers.promises.results import as_json
-from labrys.checkers.run.errors import _BAD_COMPLETION
+from labrys.checkers.run.errors import BAD_COMPLETION
 from labrys.control.systems.clients.answers import answers_during
 from labrys.control.systems.clients.raised import failed_assertion
 from labrys.control.systems.clients.round_trips import count_round_trips
@@ -92,7 +92,7 @@ class _MarkedClient:
             return as_json(result)
         except (TypeError, RecursionError) as error:
             problem = f"{method.where}: {method.name} returned {shown(result)}, but {error}"
-            raise IndefiniteError(_BAD_COMPLETION, problem) from None
+            raise IndefiniteError(BAD_COMPLETION, problem) from None
 
     def __doubt_about_open(self) -> str:
         """Return advice if the client seems to connect in a method that labrys does not call."""

@@ -12,7 +12,7 @@ from typing import Final
 from labrys.control.base.own_errors.origin import PROMISING
 from labrys.control.systems.clients.assertions import words_of
 from labrys.control.systems.clients.request_assertions import RequestFailure, request_failure
-from labrys.control.systems.user_code.own_file import _loaded, _shown
+from labrys.control.systems.user_code.own_file import loaded, shown
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 from labrys.workloads.network.http_answer import NotServedError
 
@@ -44,7 +44,7 @@ def failed_assertion(error: BaseException) -> str | None:
     frame, line = callers[-1]
     file = frame.f_code.co_filename
     words = words_of(error, frame, line)
-    return f"{_shown(Path(file))}:{line}: {words[:_WORDS_CHARS_MAX]}"
+    return f"{shown(Path(file))}:{line}: {words[:_WORDS_CHARS_MAX]}"
 
 
 def failed_request(error: BaseException) -> RequestFailure | None:
@@ -88,7 +88,7 @@ def _asserts_for_caller(frame: FrameType) -> bool:
 def is_users_code(frame: FrameType) -> bool:
     """Whether the code is not part of labrys, of Python or of an installed package."""
     file, module = frame.f_code.co_filename, str(frame.f_globals.get("__name__"))
-    if file in _loaded or module.startswith(PROMISING):
+    if file in loaded or module.startswith(PROMISING):
         return True
     if module.startswith("labrys.") or file.startswith("<"):
         return False

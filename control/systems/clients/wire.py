@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import Any, Final, TypeVar
 
-from labrys.checkers.run.errors import _MALFORMED
+from labrys.checkers.run.errors import MALFORMED
 from labrys.workloads.client import IndefiniteError, UnavailableError
 from labrys.workloads.network import sockets
 
@@ -81,7 +81,7 @@ class Wire:
 
     def malformed(self, problem: str) -> IndefiniteError:
         """Close, and return the error for an answer that breaks the protocol."""
-        return self._give_up("broken", f"{_MALFORMED}: {problem}")
+        return self._give_up("broken", f"{MALFORMED}: {problem}")
 
     def close(self) -> None:
         """Disconnect, which also wakes a thread that waits for the server. Idempotent."""

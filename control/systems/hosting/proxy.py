@@ -30,7 +30,7 @@ class Proxy:
         self._timeout_s = timeout_s
         self._socket: socket.socket | None = None
         self._is_open = False
-        vars(self).update({CONNECT: self._open, DISCONNECT: self._disconnect})
+        vars(self).update({CONNECT: self._open, DISCONNECT: self.disconnect})
         # The whole method runs inside the node, so labrys cannot have interrupted it by itself.
         vars(self)[COUNT_REQUESTS] = lambda name, arguments: 1
         vars(self).update({name: partial(self._call, name) for name in (*methods, OBSERVE)})
@@ -39,18 +39,18 @@ class Proxy:
         self._exchange(CONNECT, [self._timeout_s], {})
         self._is_open = True
 
-    def _disconnect(self) -> None:
+    def disconnect(self) -> None:
         connected, self._socket, self._is_open = self._socket, None, False
         if connected is not None:
             connected.close()
 
-    def _doom(self, seed: str | None) -> int:
+    def doom(self, seed: str | None) -> int:
         """Let the process die soon, or with None no longer. Return its pid."""
         return int(self._exchange(DOOM, [seed], {}))
 
     def _call(self, method: str, /, *arguments: Any, **named: Any) -> Any:
         if self._socket is not None and has_news(self._socket):  # The process has ended.
-            self._disconnect()
+            self.disconnect()
         if not self._is_open:
             try:
                 self._open()
@@ -67,7 +67,7 @@ class Proxy:
             if not line.endswith(b"\n"):
                 raise ConnectionResetError("the process ended during the call")
         except OSError as error:
-            self._disconnect()
+            self.disconnect()
             code = "timeout" if isinstance(error, TimeoutError) else "broken-connection"
             raise IndefiniteError(code, str(error)) from error
         outcome, *facts = msgspec.json.decode(line)

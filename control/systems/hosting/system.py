@@ -11,7 +11,7 @@ from labrys.control.systems.clients.promises import clients_of
 from labrys.control.systems.hosting.eligible import can_host
 from labrys.control.systems.hosting.proxy import Proxy
 from labrys.control.systems.process_system import Access, ProcessSystem
-from labrys.control.systems.roles.role import _roles_of
+from labrys.control.systems.roles.role import roles_of
 from labrys.control.systems.roles.serving import serving_role
 from labrys.control.systems.roles.stack import classes_of
 from labrys.control.systems.user_code.own_fault import Fault, name_of
@@ -105,15 +105,15 @@ class KillProcess(Fault):
         hosting = node if node in self.system.nodes else self.system.nodes[0]
         proxy = self.system._hosted_proxy(hosting, number, _ADMIN_TIMEOUT_S)
         try:
-            return proxy._doom(seed)
+            return proxy.doom(seed)
         finally:
-            proxy._disconnect()
+            proxy.disconnect()
 
 
 @cache
 def with_hosting(system: type[ProcessSystem], name: str) -> type[ProcessSystem]:
     """Return the class, or a subclass that hosts its client. Raises UsageError."""
-    roles = _roles_of(system)
+    roles = roles_of(system)
     role = roles[serving_role(system)] if roles else None
     is_given = role and (role.system or role.command or role.image or role.port or role.health_path)
     if is_given or not can_host(system):

@@ -78,7 +78,7 @@ class PackagedSystem(ProcessSystem):
     def _instead_of_version(cls) -> str:
         """Return what helps if the chosen release cannot be downloaded; empty if nothing does."""
         is_optional = cls.option_defaults.get("version") is None
-        if packages._found_conda_tool():
+        if packages.found_conda_tool():
             return (
                 "try another version, or leave out the option `version`"
                 if is_optional

@@ -6,7 +6,7 @@ from typing import Final
 
 from labrys.control.base.node_names import NOT_FOR_ROLES
 from labrys.control.systems.process_system import ProcessSystem
-from labrys.control.systems.roles.role import _LISTENING, Role, _marks, _roles_of
+from labrys.control.systems.roles.role import LISTENING, Role, marks, roles_of
 from labrys.control.systems.roles.serving import roles_without_port, serving_role
 from labrys.control.systems.user_code.own_results import is_words
 
@@ -27,7 +27,7 @@ _OF_SYSTEMS: Final = (
 
 def mistakes(system: type[ProcessSystem]) -> Iterator[tuple[str, str]]:
     """Yield the name of a role or of a marked method, and what is wrong with it."""
-    roles = _roles_of(system)
+    roles = roles_of(system)
     for name, role in roles.items():
         for problem in (*_of_name(name, role), *_of_arguments(role)):
             yield name, f"role {name}: {problem}"
@@ -40,10 +40,10 @@ def mistakes(system: type[ProcessSystem]) -> Iterator[tuple[str, str]]:
                 name,
                 f"role {name}: only one role can serve the clients, and {serving} already does",
             )
-    for method, name, moment in _marks(system):
+    for method, name, moment in marks(system):
         if name not in roles:
             yield method, f"{method} would never run: its Role is not an attribute of this class"
-        elif moment == _LISTENING and (roles[name].once or name in roles_without_port(system)):
+        elif moment == LISTENING and (roles[name].once or name in roles_without_port(system)):
             yield (
                 method,
                 f"{method} waits until {name} listens, but that role has no port; set one with "
@@ -99,7 +99,7 @@ def _of_arguments(role: Role) -> Iterator[str]:
 
 def _is_system(value: object) -> bool:
     if isinstance(value, type):
-        return issubclass(value, ProcessSystem) and not _roles_of(value)
+        return issubclass(value, ProcessSystem) and not roles_of(value)
     return isinstance(value, str) and value.isalnum()
 
 

@@ -45,7 +45,7 @@ class Once(ProcessSystem):
                         f"{within_s:g} s; if it is a server, remove `once`{self._told_logs([node])}"
                     )
                 self.sleep(_POLL_S)
-            if (code := supervisor_of(self.env, self.process_name)._exit_code(node)) != 0:
+            if (code := supervisor_of(self.env, self.process_name).exit_code(node)) != 0:
                 raise ClusterError(
                     f"{node}: the role has once=True, so its program must exit with code 0, but it "
                     f"exited with {code}{self._told_logs([node])}"

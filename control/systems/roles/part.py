@@ -9,7 +9,7 @@ from labrys.control.environments.base import Environment
 from labrys.control.environments.process import State
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.control.systems.roles.once import Once
-from labrys.control.systems.roles.role import Role, _roles_of
+from labrys.control.systems.roles.role import Role, roles_of
 from labrys.control.systems.roles.serving import roles_without_port, serving_role
 
 OF_NODE: Final = (
@@ -41,7 +41,7 @@ def own_class(
     owner: type[ProcessSystem], name: str, find: Callable[[str], type[ProcessSystem]]
 ) -> type[ProcessSystem]:
     """Return the class that a role would have if it were alone."""
-    roles = _roles_of(owner)
+    roles = roles_of(owner)
     role, serving = roles[name], serving_role(owner)
     system = find(role.system) if isinstance(role.system, str) else role.system or ProcessSystem
     bases = (system,)

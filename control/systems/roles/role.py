@@ -9,8 +9,8 @@ from typing import Any, Final, TypeVar, overload
 from labrys.control.systems.process_system import Option, ProcessSystem
 
 _HookT = TypeVar("_HookT", bound=Callable[[Any], object])
-_LISTENING: Final = "listening"
-_HEALTHY: Final = "healthy"
+LISTENING: Final = "listening"
+HEALTHY: Final = "healthy"
 
 
 class Role:
@@ -62,7 +62,7 @@ class Role:
 
         Use it to join nodes that cannot become healthy until they form a cluster.
         """
-        vars(method).setdefault("_hooks", []).append((self, _LISTENING))
+        vars(method).setdefault("_hooks", []).append((self, LISTENING))
         return method
 
     def once_healthy(self, method: _HookT) -> _HookT:
@@ -70,7 +70,7 @@ class Role:
 
         Use it to create a schema, for example.
         """
-        vars(method).setdefault("_hooks", []).append((self, _HEALTHY))
+        vars(method).setdefault("_hooks", []).append((self, HEALTHY))
         return method
 
     def __set_name__(self, owner: type, name: str) -> None:
@@ -89,12 +89,12 @@ def _members(system: type) -> dict[str, Any]:
     return {name: each for base in reversed(system.__mro__) for name, each in vars(base).items()}
 
 
-def _roles_of(system: type) -> dict[str, Role]:
+def roles_of(system: type) -> dict[str, Role]:
     """Return the roles of a class by name, in the order of their start."""
     return {name: each for name, each in _members(system).items() if isinstance(each, Role)}
 
 
-def _marks(system: type) -> list[tuple[str, str, str]]:
+def marks(system: type) -> list[tuple[str, str, str]]:
     """Return method, role and moment of each mark, also if a subclass has replaced the method."""
     return [
         (name, role._name, moment)
@@ -104,6 +104,6 @@ def _marks(system: type) -> list[tuple[str, str, str]]:
     ]
 
 
-def _hooks_of(system: type, role: str, moment: str) -> list[str]:
+def hooks_of(system: type, role: str, moment: str) -> list[str]:
     """Return the names of the methods to call."""
-    return [*dict.fromkeys(name for name, *its in _marks(system) if its == [role, moment])]
+    return [*dict.fromkeys(name for name, *its in marks(system) if its == [role, moment])]

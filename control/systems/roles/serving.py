@@ -9,7 +9,7 @@ from typing import Final
 
 from labrys.control.systems.hosting.eligible import can_host
 from labrys.control.systems.process_system import ProcessSystem
-from labrys.control.systems.roles.role import Role, _roles_of
+from labrys.control.systems.roles.role import Role, roles_of
 
 _WORKER: Final = re.compile(r"(^|_)(workers?|consumers?|celery|beat|scheduler|cron)($|_)")
 _OF_SERVING: Final = ("install", "command", "first_start", "data_dir")
@@ -53,7 +53,7 @@ def roles_without_port(system: type[ProcessSystem]) -> list[str]:
 
 
 def _lasting(system: type) -> dict[str, Role]:
-    return {name: role for name, role in _roles_of(system).items() if not role.once}
+    return {name: role for name, role in roles_of(system).items() if not role.once}
 
 
 def _can_start(role: Role) -> bool:
@@ -84,5 +84,5 @@ def _is_avoided(system: type[ProcessSystem], name: str) -> bool:
 
     loads = (each.argval for each in dis.get_instructions(code) if "LOAD" in each.opname)
     used = {word for each in loads for word in (each if isinstance(each, tuple) else (each,))}
-    named = {str(word).rstrip("0123456789") for word in used} & _roles_of(system).keys()
+    named = {str(word).rstrip("0123456789") for word in used} & roles_of(system).keys()
     return bool(named) and name not in named and used.isdisjoint((code.co_varnames[1], "nodes"))

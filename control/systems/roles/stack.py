@@ -23,7 +23,7 @@ from labrys.control.systems.base import KeepsData, KnowsLeaders
 from labrys.control.systems.clients.asking import asks_nodes
 from labrys.control.systems.process_system import Option, ProcessSystem
 from labrys.control.systems.roles import part as _part
-from labrys.control.systems.roles.role import _HEALTHY, _LISTENING, Role, _hooks_of, _roles_of
+from labrys.control.systems.roles.role import HEALTHY, LISTENING, Role, hooks_of, roles_of
 from labrys.control.systems.roles.serving import roles_without_port, serving_role
 from labrys.workloads.client import UnavailableError
 
@@ -183,13 +183,13 @@ class Stack(ProcessSystem):
                 continue
             later = later[len(part.nodes) :]
             self.on_first_start(part, later)
-            if hooks := _hooks_of(self.classes[self.serving], role, _LISTENING):
+            if hooks := hooks_of(self.classes[self.serving], role, LISTENING):
                 if not self._await_listening(part):
                     return
                 self._call(hooks)
             if not self.await_start(part, _STARTS_WITHIN_S):
                 return
-            if hooks := _hooks_of(self.classes[self.serving], role, _HEALTHY):
+            if hooks := hooks_of(self.classes[self.serving], role, HEALTHY):
                 self._call(hooks)
 
     def _await_listening(self, part: ProcessSystem) -> bool:
@@ -307,7 +307,7 @@ def stacked(owner: type, find: Callable[[str], type[ProcessSystem]]) -> type[Pro
 
     `find` returns a built-in system. Raises UsageError for roles that no environment can run.
     """
-    roles = _roles_of(owner)
+    roles = roles_of(owner)
     if not roles:
         return owner
     serving = serving_role(owner)
@@ -357,7 +357,7 @@ def _capabilities(classes: Mapping[str, type[ProcessSystem]]) -> dict[str, Any]:
     """Return the methods that the whole has because a role has them."""
     found: dict[str, Any] = {}
     if any(issubclass(each, KeepsData) for each in classes.values()):
-        found["data_dir"] = _data_dir
+        found["data_dir"] = data_dir
     leading = [role for role, each in classes.items() if issubclass(each, KnowsLeaders)]
     if leading:
         found["leaders"] = lambda self: tuple(
@@ -368,7 +368,7 @@ def _capabilities(classes: Mapping[str, type[ProcessSystem]]) -> dict[str, Any]:
     return found
 
 
-def _data_dir(self: Stack, node: str) -> str:
+def data_dir(self: Stack, node: str) -> str:
     """A role without one gets a folder that its program does not use."""
     part = self.parts[role_of(node)]
     return part.data_dir(node) if isinstance(part, KeepsData) else f"{self.home(node)}/data"

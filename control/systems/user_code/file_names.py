@@ -20,7 +20,7 @@ def split(name: str) -> tuple[str, str]:
     return (path, inside) if colon and path.endswith(_SUFFIX) else (name, "")
 
 
-def _joined(path: Path, inside: str) -> str:
+def joined(path: Path, inside: str) -> str:
     """Return the reference to a name within a file, or to the file if the name is empty."""
     return f"{path}:{inside}" if inside else str(path)
 
@@ -28,7 +28,7 @@ def _joined(path: Path, inside: str) -> str:
 def absolute(name: str) -> str:
     """Return the reference with an absolute path."""
     path, inside = split(name)
-    return _joined(Path(path).expanduser().absolute(), inside)
+    return joined(Path(path).expanduser().absolute(), inside)
 
 
 def as_typed(name: str) -> str:

@@ -27,7 +27,7 @@ from labrys.checkers.formats.text_file import not_utf8
 from labrys.checkers.models.model import Model
 from labrys.checkers.models.model_source import short_path
 from labrys.checkers.promises.promise import PromiseError
-from labrys.checkers.transactions.level_names import _level_named
+from labrys.checkers.transactions.level_names import level_named
 from labrys.checkers.transactions.levels import STRONGEST
 from labrys.control.base.choices import check_choice
 from labrys.control.errors import LabrysError, UsageError
@@ -36,7 +36,7 @@ from labrys.control.systems.clients import promises as _promises
 from labrys.control.systems.clients.assertions import keeping_values, message_of
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.control.systems.roles import checks
-from labrys.control.systems.roles.role import _marks, _roles_of
+from labrys.control.systems.roles.role import marks, roles_of
 from labrys.control.systems.roles.serving import serving_role
 from labrys.control.systems.roles.stack import classes_of
 from labrys.control.systems.user_code import run_code
@@ -56,9 +56,9 @@ CAPABILITIES: Final = (
     base.KnowsFiles,
 )  # fmt: skip
 ClassT = TypeVar("ClassT")
-_loaded: dict[str, str] = {}
+loaded: dict[str, str] = {}
 """The definitions of the loaded files, by the name of their module."""
-_read: dict[str, set[str]] = {}
+read: dict[str, set[str]] = {}
 """By the path of a file: the files that its code has read in this process."""
 
 
@@ -79,16 +79,16 @@ class OwnFile(msgspec.Struct, frozen=True):
         """Return the class `name`, or the only one. Raises UsageError."""
         if not self.systems:
             raise UsageError(
-                f"{_shown(self.path)}: defines no system: write a class that inherits from "
+                f"{shown(self.path)}: defines no system: write a class that inherits from "
                 "ProcessSystem (`labrys new mydb` writes an example)"
             )
         if name:
-            check_choice("system", name, self.systems, where=_shown(self.path), list_all=True)
+            check_choice("system", name, self.systems, where=shown(self.path), list_all=True)
             return self.systems[name]
         if len(self.systems) > 1:
             raise UsageError(
-                f"{_shown(self.path)}: defines {', '.join(self.systems)}: choose one, e.g. "
-                f"--system {_shown(self.path)}:{next(iter(self.systems))}"
+                f"{shown(self.path)}: defines {', '.join(self.systems)}: choose one, e.g. "
+                f"--system {shown(self.path)}:{next(iter(self.systems))}"
             )
         return next(iter(self.systems.values()))
 
@@ -96,11 +96,11 @@ class OwnFile(msgspec.Struct, frozen=True):
         """Return the workload `name`, or the only one. Raises UsageError."""
         if not self.workloads:
             raise UsageError(
-                f"{_shown(self.path)}: defines no workload: create one with Workload(...)"
+                f"{shown(self.path)}: defines no workload: create one with Workload(...)"
             )
         if not name and len(self.workloads) == 1:
             return next(iter(self.workloads.values()))
-        where = f"--workload {_shown(self.path)}"
+        where = f"--workload {shown(self.path)}"
         check_choice("workload", name, self.workloads, where=where, list_all=True)
         return self.workloads[name]
 
@@ -108,11 +108,11 @@ class OwnFile(msgspec.Struct, frozen=True):
         """Return the model `name`, or the only one. Raises UsageError."""
         if not self.models:
             raise UsageError(
-                f"{_shown(self.path)}: defines no model: write a class that inherits from Model"
+                f"{shown(self.path)}: defines no model: write a class that inherits from Model"
             )
         if not name and len(self.models) == 1:
             return next(iter(self.models.values()))
-        where = f"--model {_shown(self.path)}"
+        where = f"--model {shown(self.path)}"
         check_choice("model", name, self.models, where=where, list_all=True)
         return self.models[name]
 
@@ -126,8 +126,8 @@ def place(error: BaseException) -> str | None:
     """Return FILE:LINE, the innermost place in a user's file that an error came through, or
     None."""
     for frame in reversed(traceback.extract_tb(error.__traceback__)):
-        if frame.filename in _loaded:
-            return f"{_shown(Path(frame.filename))}:{frame.lineno}"
+        if frame.filename in loaded:
+            return f"{shown(Path(frame.filename))}:{frame.lineno}"
     return None
 
 
@@ -142,9 +142,9 @@ def in_words(error: BaseException) -> str:
 def place_of(thing: type) -> str:
     """Return FILE:LINE of a class in a user's file, or the name of any other class."""
     file = str(getattr(sys.modules.get(thing.__module__), "__file__", None))
-    if file not in _loaded:
+    if file not in loaded:
         return thing.__qualname__
-    return f"{_shown(Path(file))}:{_Lines(_loaded[file]).of(thing.__name__)}"
+    return f"{shown(Path(file))}:{_Lines(loaded[file]).of(thing.__name__)}"
 
 
 def assert_has_command(system: type[ProcessSystem]) -> None:
@@ -172,7 +172,7 @@ def assert_has_command(system: type[ProcessSystem]) -> None:
         )
 
 
-def _unused_command(system: type[ProcessSystem]) -> str | None:
+def unused_command(system: type[ProcessSystem]) -> str | None:
     """Say so if a class has a `client_command` that an inherited `client` hides."""
     system = next(iter(classes_of(system).values()), system)
     for each in system.__mro__:
@@ -193,16 +193,16 @@ def _load(whole: str) -> OwnFile:
         source = path.read_text("utf-8-sig")
     except FileNotFoundError as error:
         raise UsageError(
-            f"{_shown(path)}: no such file; `labrys new {path.stem or 'mydb'}` writes an example"
+            f"{shown(path)}: no such file; `labrys new {path.stem or 'mydb'}` writes an example"
         ) from error
     except UnicodeDecodeError as error:
         wrong = not_utf8(error)
-        raise UsageError(f"{_shown(path)}:{wrong.line}: {wrong}") from error
+        raise UsageError(f"{shown(path)}:{wrong.line}: {wrong}") from error
     except OSError as error:
-        raise UsageError(f"{_shown(path)}: cannot read it: {error}") from error
+        raise UsageError(f"{shown(path)}: cannot read it: {error}") from error
     if (cleared := run_code.cleared(path)) != path:
         return _load(str(cleared))
-    _loaded[whole] = source
+    loaded[whole] = source
     module = _empty_module(path)
     sys.modules[module.__name__] = module  # pickle and dataclasses look it up there
     folder = str(path.parent)
@@ -210,18 +210,18 @@ def _load(whole: str) -> OwnFile:
         sys.path.append(
             folder
         )  # modules beside it; at the end of the path, so that they hide no others
-    with files_read(_read.setdefault(whole, set())):
+    with files_read(read.setdefault(whole, set())):
         _run(source, path, module)
     lines = _Lines(source)
     defined = dict(_classes(module, ProcessSystem))
-    of_roles = [role.system for each in defined.values() for role in _roles_of(each).values()]
+    of_roles = [role.system for each in defined.values() for role in roles_of(each).values()]
     systems = {name: each for name, each in defined.items() if each not in of_roles}
     for system in defined.values():
         _assert_whole(system, path, lines, is_role=system in of_roles)
     workloads: dict[str, Workload[Any]] = {}
     for name, found in vars(module).items():
         if isinstance(found, Workload):
-            where = f"{_shown(path)}:{lines.of(name)}"
+            where = f"{shown(path)}:{lines.of(name)}"
             _assert_sound(found, where)
             if isinstance(found, PromiseWorkload) and workloads.get(found.name, found) is not found:
                 raise UsageError(
@@ -232,7 +232,7 @@ def _load(whole: str) -> OwnFile:
         for found in _promises.workloads_in(vars(module), systems.values()):
             workloads.setdefault(found.name, found)
     except PromiseError as error:
-        raise UsageError(str(error) if error.where else f"{_shown(path)}: {error}") from error
+        raise UsageError(str(error) if error.where else f"{shown(path)}: {error}") from error
     faults = {name_of(fault): fault for _, fault in _classes(module, Fault)}
     for fault in faults.values():
         _assert_fault(fault, path, lines)
@@ -263,7 +263,7 @@ def _run(source: str, path: Path, module: ModuleType) -> None:
         if error.filename == str(path):
             line = (error.text or "").strip()
             raise UsageError(
-                f"{_shown(path)}:{error.lineno}: {error.msg}" + (f": {line!r}" if line else "")
+                f"{shown(path)}:{error.lineno}: {error.msg}" + (f": {line!r}" if line else "")
             ) from error
         raise UsageError(in_words(error)) from error
     except ModuleNotFoundError as error:
@@ -272,7 +272,7 @@ def _run(source: str, path: Path, module: ModuleType) -> None:
             "(with pipx: pipx inject labrys PACKAGE; with uv: --with PACKAGE)"
         ) from error
     except (LabrysError, PromiseError) as error:
-        where = "" if getattr(error, "where", None) else f"{place(error) or _shown(path)}: "
+        where = "" if getattr(error, "where", None) else f"{place(error) or shown(path)}: "
         raise UsageError(f"{where}{error}") from error
     except (Exception, SystemExit) as error:
         raise UsageError(in_words(error)) from error
@@ -312,14 +312,14 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
 
     def wrong(attribute: str, what: str) -> UsageError:
         line = lines.of(system.__name__, attribute)
-        return UsageError(f"{_shown(path)}:{line}: {system.__name__}: {what}")
+        return UsageError(f"{shown(path)}:{line}: {system.__name__}: {what}")
 
     for name, mistake in checks.mistakes(system):
         raise wrong(name, mistake)
-    for name, *_ in _marks(system):
+    for name, *_ in marks(system):
         if problem := _misfit(name, getattr(system, name), lambda self: None):
             raise wrong(name, problem)
-    roles = _roles_of(system)
+    roles = roles_of(system)
     needs_client = not is_role and (not roles or roles[serving_role(system)].system is None)
     has_command = system._has_client_command()
     if needs_client and system.client is ProcessSystem.client and not has_command:
@@ -359,7 +359,7 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
         (
             "progress_within_s",
             system.progress_within_s,
-            system.progress_within_s is None or _is_seconds(system.progress_within_s),
+            system.progress_within_s is None or is_seconds(system.progress_within_s),
             "a number of seconds above 0, or None",
         ),
         (
@@ -375,7 +375,7 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
             "a number from 0 to 1024",
         ),
         *(
-            (name, getattr(system, name), _is_patterns(getattr(system, name)), _PATTERNS)
+            (name, getattr(system, name), is_patterns(getattr(system, name)), _PATTERNS)
             for name in ("crash_logs", "harmless_logs", "harmless_exit_logs")
         ),
         (
@@ -393,7 +393,7 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
         (
             "harmless_exit_codes",
             system.harmless_exit_codes,
-            _is_codes(system.harmless_exit_codes),
+            is_codes(system.harmless_exit_codes),
             "a list of numbers from 0 to 255, e.g. [0, 3]",
         ),
         (
@@ -425,7 +425,7 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
         if not fits:
             raise wrong(name, f"{name} must be {told}, not {value!r:.100}")
     try:
-        _level_named(system.transaction_level(system.option_defaults) or STRONGEST)
+        level_named(system.transaction_level(system.option_defaults) or STRONGEST)
     except Exception as error:
         raise wrong("transaction_level", f"transaction_level: {error}") from error
     if not isinstance(system.offers, frozenset):  # else it would hide those of a role's system
@@ -434,11 +434,11 @@ def _assert_whole(system: type[ProcessSystem], path: Path, lines: _Lines, *, is_
         told = "for custom operations, add `request` to `offers`; see `labrys docs own-system`"
         raise wrong("offers", f"offers {unknown}, which a client_command cannot provide: {told}")
     check_results(
-        system, lambda name: f"{_shown(path)}:{lines.of(system.__name__, name)}: {system.__name__}"
+        system, lambda name: f"{shown(path)}:{lines.of(system.__name__, name)}: {system.__name__}"
     )
 
 
-def _is_patterns(value: object) -> bool:
+def is_patterns(value: object) -> bool:
     if isinstance(value, str) or not isinstance(value, Collection):
         return False
     try:
@@ -451,7 +451,7 @@ def _is_log_files(value: Any) -> bool:
     return is_words(value) and not any(glob.has_magic(os.path.dirname(each)) for each in value)
 
 
-def _is_codes(value: object) -> bool:
+def is_codes(value: object) -> bool:
     return isinstance(value, Collection) and all(
         isinstance(code, int) and 0 <= code <= 255 for code in value
     )
@@ -466,7 +466,7 @@ def _assert_fault(fault: type[Fault], path: Path, lines: _Lines) -> None:
         problem = problem or _misfit(name, found, meant)
         if problem:
             line = lines.of(fault.__name__, name)
-            raise UsageError(f"{_shown(path)}:{line}: {fault.__name__}: {problem}")
+            raise UsageError(f"{shown(path)}:{line}: {fault.__name__}: {problem}")
 
 
 def _is_static(system: type, name: str) -> bool:
@@ -494,7 +494,7 @@ def _is_port(value: object) -> bool:
     return isinstance(value, int) and not isinstance(value, bool) and 1 <= value <= 65535
 
 
-def _is_seconds(value: object) -> bool:
+def is_seconds(value: object) -> bool:
     return isinstance(value, int | float) and not isinstance(value, bool) and 0 < value < 1e9
 
 
@@ -539,6 +539,6 @@ def _module_name(path: Path) -> str:
     return f"labrys_own_{path.stem}_{zlib.crc32(str(path).encode()):08x}"
 
 
-def _shown(path: Path) -> str:
+def shown(path: Path) -> str:
     """Return the path relative to the current directory, if that is shorter."""
     return short_path(str(path))

@@ -8,7 +8,7 @@ import pytest
 from tests.checkers.recorded import judge_text, read_text
 
 import labrys.checkers
-from labrys.checkers.formats.read import _read_pairs
+from labrys.checkers.formats.read import read_pairs
 from labrys.checkers.history import HistoryError
 from labrys.checkers.verdict import Verdict
 
@@ -176,7 +176,7 @@ def test_half_a_row_at_the_end_is_left_out() -> None:
 
 def test_pieces_of_a_table_say_what_they_guessed() -> None:
     def pairs(rows: str) -> tuple[list[tuple[int, int]], frozenset[str]]:
-        found = _read_pairs((HEADER + rows).encode(), "csv")
+        found = read_pairs((HEADER + rows).encode(), "csv")
         assert found is not None
         return [(invoke.time, line) for invoke, _, line in found[0]], found[1].guesses
 

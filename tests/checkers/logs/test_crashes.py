@@ -303,13 +303,13 @@ def test_the_hint_names_the_setting_that_would_accept_an_exit(lines, cure):
 def test_a_bad_disk_excuses_only_the_reports_of_its_own_time(second, verdict):
     log = [f"2026-01-01T00:00:00.000Z {STARTED}", f"2026-01-01T00:00:{second:02}.500Z PANIC:  no"]
     faults = fault("disk", {"failed": 1, "lives": [1, 1]})
-    evidence = Evidence(faults, logs={"n1": log}, _started_at=datetime(2026, 1, 1, tzinfo=UTC))
+    evidence = Evidence(faults, logs={"n1": log}, started_at=datetime(2026, 1, 1, tzinfo=UTC))
     assert LogPatterns().check(SERVED, evidence).verdict is verdict
 
 
 def test_the_verdict_names_a_service_that_failed_beside_the_nodes():
     services = {"mailer": [STARTED, ended(SEGV)], "job": [STARTED, ended(0)], "cache": [STARTED]}
-    result = LogPatterns().check(SERVED, Evidence(logs={"n1": [STARTED]}, _service_logs=services))
+    result = LogPatterns().check(SERVED, Evidence(logs={"n1": [STARTED]}, service_logs=services))
     assert result.verdict is Verdict.VALID
     assert result.data["failed_services"] == {"mailer": "signal SIGSEGV"}
     assert "mailer" in result.summary

@@ -44,8 +44,8 @@ def judged(faults, output, file=()):
     evidence = Evidence(
         faults,
         logs={"n1": output},
-        _started_at=datetime.fromtimestamp(0, UTC),
-        _log_files={"n1": {f"nodes/n1/{FILE}": file}},
+        started_at=datetime.fromtimestamp(0, UTC),
+        log_files={"n1": {f"nodes/n1/{FILE}": file}},
     )
     return LogPatterns().check(SERVED, evidence)
 

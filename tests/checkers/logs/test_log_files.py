@@ -14,7 +14,7 @@ FAILED = "AssertionError: out of order"
 
 def judged(lines, checker=None, output=(), faults=()):
     files = {"n1": {PATH: ["ready", *lines]}}
-    evidence = Evidence(faults, logs={"n1": [STARTED, *output]}, _log_files=files)
+    evidence = Evidence(faults, logs={"n1": [STARTED, *output]}, log_files=files)
     return (checker or LogPatterns()).check(SERVED, evidence)
 
 

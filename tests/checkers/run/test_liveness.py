@@ -63,8 +63,8 @@ def test_a_stall_without_a_healthy_majority_breaks_no_promise(faults):
 
 def test_progress_is_promised_only_beside_a_majority_of_every_role():
     run = stalled().fault("kill", ["n3"], 1, 13)
-    assert judged(run, progress_within_s=10, _roles=[NODES]).verdict is Verdict.INVALID
-    assert judged(run, progress_within_s=10, _roles=[NODES[:2], ["n3"]]).verdict is Verdict.VALID
+    assert judged(run, progress_within_s=10, roles=[NODES]).verdict is Verdict.INVALID
+    assert judged(run, progress_within_s=10, roles=[NODES[:2], ["n3"]]).verdict is Verdict.VALID
 
 
 def test_nodes_that_do_not_hear_each_other_are_no_healthy_majority():
@@ -153,7 +153,7 @@ def test_data_that_a_majority_has_lost_excuses_the_rest():
 @pytest.mark.parametrize(("kind", "more"), [*STORAGE_FAULTS, LONG_JUMP])
 def test_a_fault_excuses_only_the_roles_that_need_the_node_that_it_hit(kind, more):
     run = Played().fault(kind, ["n3"], 1, 2, **more)
-    roles = {"_roles": [["n1"], ["n2"], ["n3"]], "_needs": {"n1": ["n2", "n3"], "n3": ["n2"]}}
+    roles = {"roles": [["n1"], ["n2"], ["n3"]], "needs": {"n1": ["n2", "n3"], "n3": ["n2"]}}
     assert judged(run, not_recovered=outage("n1"), **roles).cause is Cause.EXCUSED
     assert judged(run, not_recovered=outage("n1", "n2", "n3"), **roles).verdict is Verdict.INVALID
 

@@ -38,10 +38,8 @@ def measured(
     standstills=(),
 ):
     """Send requests for 30 s to a store whose leader is n1."""
-    evidence = Evidence(
-        faults, _leaders={each.id: "n1" for each in faults}, _standstills=standstills
-    )
-    checker = checker or Availability(_traffic=Traffic(roles=[NODES]))
+    evidence = Evidence(faults, leaders={each.id: "n1" for each in faults}, standstills=standstills)
+    checker = checker or Availability(traffic=Traffic(roles=[NODES]))
     measure = checker.measure(evidence, History(()).phases)
     for number in range(round(30 / every_s)):
         at_s, node, f = number * every_s, NODES[number % 3], ("read", "write")[number % 2]
@@ -122,7 +120,7 @@ def test_a_failover_needs_a_lost_leader_and_a_majority(faults, failover_s):
     ],
 )
 def test_timeouts_count_outside_faults_and_recoveries(is_down, error_s, counts):
-    data = measured(is_down, fault("kill", 4, 5), checker=Perf(_timeout_s=2), error_s=error_s)
+    data = measured(is_down, fault("kill", 4, 5), checker=Perf(timeout_s=2), error_s=error_s)
     assert data["latency_ms"]["write"]["ok"]["p99"] == 1
     assert [it["p99"] for it in data["latency_with_timeouts_ms"].values()] == [
         2000 if counts else 1
@@ -143,7 +141,7 @@ def test_timeouts_count_outside_faults_and_recoveries(is_down, error_s, counts):
 @pytest.mark.parametrize("ends_in_time", [False, True])
 def test_a_fault_excuses_slow_successes_and_timeouts_alike(faults, counts, ends_in_time):
     slow = {"error_s": 1.5, "error": OpType.OK} if ends_in_time else {}
-    data = measured(between(4, 7), faults, checker=Perf(_timeout_s=2), **slow)
+    data = measured(between(4, 7), faults, checker=Perf(timeout_s=2), **slow)
     limited = data.get("latency_with_timeouts_ms") or {"write": data["latency_ms"]["write"]["ok"]}
     assert (limited["write"]["p99"] >= 1500) is counts
 
@@ -160,7 +158,7 @@ def test_a_time_in_which_labrys_stood_still_is_not_an_outage():
 
 @pytest.mark.parametrize(("asked", "downtime_s"), [(NODES, 12), ((*NODES, "n4"), 0)])
 def test_refusals_are_an_outage_only_if_every_node_was_asked(asked, downtime_s):
-    checker = Availability(_traffic=Traffic(followers_refuse=True, client_nodes=asked))
+    checker = Availability(traffic=Traffic(followers_refuse=True, client_nodes=asked))
     data = measured(between(4, 16), checker=checker, error=OpType.FAIL, error_s=0.001)
     assert data["downtime_s"] == pytest.approx(downtime_s, abs=0.1)
 

@@ -17,10 +17,10 @@ import pytest
 from tests.whole_runs import eventually
 
 from labrys.control.base.forking import (
+    Child,
     Died,
-    _Child,
+    Pool,
     _is_running,
-    _Pool,
     apart,
     forked_map,
     forking,
@@ -192,7 +192,7 @@ def test_the_folder_of_a_killed_grandchild_is_removed(monkeypatch):
         signal.pause()
 
     monkeypatch.setattr("labrys.control.base.forking._GONE_WITHIN_S", 60)
-    child = _Child(hold)
+    child = Child(hold)
     folder, _ = child.answer(None)
     child.kill()
     assert not folder.exists()
@@ -207,21 +207,21 @@ def test_the_folder_of_a_dead_worker_is_removed_when_its_child_lets_go(monkeypat
             os._exit(1)
 
     monkeypatch.setattr("labrys.control.base.forking._GONE_WITHIN_S", 60)
-    child = _Child(die)
+    child = Child(die)
     folder = child.answer(None)
     child.join()
     assert not folder.exists()
 
 
 def test_a_pool_keeps_its_workers_but_no_work_of_an_abandoned_map():
-    with closing(_Pool(lambda n: os.getpid() if n else signal.pause(), 2)) as pool:
+    with closing(Pool(lambda n: os.getpid() if n else signal.pause(), 2)) as pool:
         with closing(pool.map([1, 0])) as results:
             first = next(results)
         assert first in list(pool.map([1, 1]))
 
 
 def test_workers_can_stay_on_cores_of_their_own():
-    with closing(_Pool(os.sched_getaffinity, 2, on_own_cores=True)) as pool:
+    with closing(Pool(os.sched_getaffinity, 2, on_own_cores=True)) as pool:
         (one,), (other,) = pool.map([0, 0])
     assert {one, other} == set(sorted(os.sched_getaffinity(0))[:2])
 

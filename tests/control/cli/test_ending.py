@@ -10,7 +10,7 @@ from tests.whole_runs import eventually
 pytestmark = [pytest.mark.integration, pytest.mark.fresh_interpreter]
 
 SYSTEM = """
-from labrys.control.systems import packages
+from labrys.control.systems.install import packages
 from labrys.system import ProcessSystem
 
 class MyDb(ProcessSystem):

@@ -186,7 +186,7 @@ def test_programs_of_the_distribution_are_installed_by_names_that_last(site, tmp
     found = programs_for([server, other, library, shell])
     assert found.debian == ["db"]
     assert ["db-15" in found.doubts[0], "vendor is not from" in found.doubts[1]] == [True, True]
-    job = new_ci._job("github", Path("suite"), new_ci._Needs([], programs=found))[1]
+    job = new_ci.job_with("github", Path("suite"), new_ci._Needs([], programs=found))[1]
     runs = [step.get("run", "") for step in yaml.safe_load(job)["jobs"]["labrys"]["steps"]]
     assert "sudo apt-get install --yes db" in runs
     (path,) = (run.partition("labrys suite")[0] for run in runs if "labrys suite" in run)

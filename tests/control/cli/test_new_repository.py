@@ -178,7 +178,7 @@ def test_actionlint_accepts_the_generated_workflows():
         has_own_index=True,
         folder="a b/c",
     )
-    path, full = new_ci._job("github", Path("suite.yaml"), needs)
+    path, full = new_ci.job_with("github", Path("suite.yaml"), needs)
     assert "LABRYS_SOURCE: ${{ secrets.LABRYS_SOURCE }}" in full
     for text in (full, new_ci.job("github", None)[1]):
         assert actionlint.complaints(write(path, text)) == ""

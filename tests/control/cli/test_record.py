@@ -19,7 +19,7 @@ from hypothesis import strategies as st
 import labrys.checkers
 from labrys.checkers.history import read_history
 from labrys.checkers.verdict import Verdict
-from labrys.control.base.stored_file import _release_comment
+from labrys.control.base.stored_file import release_comment
 from labrys.control.cli import recorder as record
 from labrys.control.cli.main import cli
 from labrys.control.cli.recorder import Client, Operation, Recorder
@@ -276,7 +276,7 @@ def test_the_command_puts_it_into_a_project_and_replaces_an_older_version(tmp_pa
         done = CliRunner().invoke(cli, ["record", str(tmp_path)])
         assert done.exit_code == 0, done.output
         assert str(place) in done.output
-        assert place.read_text() == _release_comment() + Path(record.__file__).read_text()
+        assert place.read_text() == release_comment() + Path(record.__file__).read_text()
 
 
 @pytest.mark.integration

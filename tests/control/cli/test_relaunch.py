@@ -36,7 +36,7 @@ def answering(monkeypatch, tmp_path):
         monkeypatch.setattr(engine, "connect", lambda: client)
         monkeypatch.setattr(environment, "_make_network", lambda *_: (MagicMock(), "192.0.2"))
         monkeypatch.setattr(environment, "is_near", lambda address: False)
-        monkeypatch.setattr(ownership, "_own_container", lambda: None)
+        monkeypatch.setattr(ownership, "own_container", lambda: None)
         monkeypatch.setattr(engine, "remove", lambda *_: None)
 
     monkeypatch.chdir(tmp_path)
@@ -153,7 +153,7 @@ def test_the_project_is_the_repository_and_no_path_may_leave_it(tmp_path, monkey
 
 def test_pure_packages_are_packed_and_compiled_ones_are_downloaded(tmp_path, monkeypatch):
     asked = []
-    monkeypatch.setattr(wheels, "_download", lambda *arguments: asked.extend(arguments[-1]))
+    monkeypatch.setattr(wheels, "download", lambda *arguments: asked.extend(arguments[-1]))
     needed = packages.needed(["pytest_timeout", "no_such_module"])
     assert "pytest-xdist" not in [each.name for each in needed]
     few = [each for each in needed if each.name in ("pytest-timeout", "msgspec", "pip")]

@@ -13,7 +13,7 @@ import pytest
 from tests.control.hunt.dask_cluster import dask_cluster
 from tests.whole_runs import eventually, labrys
 
-from labrys.control.base.forking import _children
+from labrys.control.base.forking import children
 from labrys.control.errors import UsageError
 from labrys.control.hunt.dask import own_files as choice
 from labrys.control.hunt.dask.own_files import own_files
@@ -185,7 +185,7 @@ def test_a_finding_is_that_of_the_users_files_and_nothing_stays(
     assert (tested["project"], tested["commit"]) == (str(project), git("rev-parse", "HEAD"))
     assert tested["dirty_files"] == ["cards_service.py"]
     assert_replays()
-    eventually(lambda: not _children(remote.worker), "the worker has ended the hunt's process")
+    eventually(lambda: not children(remote.worker), "the worker has ended the hunt's process")
     assert not os.listdir(f"/proc/{remote.worker}/root{remote.home}")
 
 
@@ -215,7 +215,7 @@ def test_the_time_budget_ends_a_seed_with_the_users_files(remote: Remote) -> Non
     words = ("--no-swarm", "--time-limit", "10h", "--time-budget", "15s")
     runs = ("--runs-dir", str(remote.home / "runs"))
     labrys("hunt", "--system", system, *words, *runs, "--cluster", remote.address)
-    eventually(lambda: not _children(remote.worker), "the worker has ended the seed")
+    eventually(lambda: not children(remote.worker), "the worker has ended the seed")
 
 
 @pytest.mark.nightly

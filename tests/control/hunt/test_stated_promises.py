@@ -56,7 +56,7 @@ LISTS = Workload.of(Lists, {stated})
 """
 OWN_DEFAULTS = """
 from msgspec.structs import replace
-from labrys.workloads import register
+from labrys.workloads.builtin import register
 
 class Options(register.RegisterOptions, frozen=True):
     ops_per_key: int = 10

@@ -11,7 +11,7 @@ from tests.control.sim.interactions.test_interactions import MAIL
 from labrys.control.errors import UsageError
 from labrys.control.hunt import command
 from labrys.control.hunt.strategies import subject, table
-from labrys.control.hunt.swarm import _strategy_and_test, vary
+from labrys.control.hunt.swarm import strategy_and_test, vary
 from labrys.control.hunt.trial import Trial
 from labrys.control.spec.spec import resolve
 
@@ -29,7 +29,7 @@ def strategies(count, first=1, **fields):
     """Return the name and the test of each seed."""
     fields = {"env": "sim", "seed": first, **fields}
     spec = resolve(fields)
-    return [_strategy_and_test(spec, seed, fields) for seed in range(first, first + count)]
+    return [strategy_and_test(spec, seed, fields) for seed in range(first, first + count)]
 
 
 @pytest.mark.parametrize(

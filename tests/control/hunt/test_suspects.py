@@ -82,7 +82,7 @@ def test_hunt_counts_the_seeds_that_it_excused_for_not_recovering(tmp_path):
     tally.add(ended_on_real_nodes(tmp_path, 1, coverage=unknown()))
     tally.add(ended_on_real_nodes(tmp_path, 2, stats=unknown(), liveness=excused))
     assert (tally.facts()["excused"], tally.facts()["suspect"]) == (1, 0)
-    assert [*tally._excused_lines()] == [
+    assert [*tally.excused_lines()] == [
         "excused: in 1 of 2 seeds the system did not recover, but a fault or the machine may be to "
         "blame",
         "  seed 2: liveness: n1 did not recover",

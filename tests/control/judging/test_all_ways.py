@@ -32,15 +32,15 @@ def refuse(*_: Any) -> Any:
 
 WAYS: dict[str, list[tuple[Any, str, Any]]] = {
     "as it comes": [],
-    "whole": [(strategies._InColumns, "judge", refuse)],
+    "whole": [(strategies.InColumns, "judge", refuse)],
     "without compiled code": [(kernel, "native", None)],
     "in portions": [
-        (strategies._InColumns, "judge", refuse),
+        (strategies.InColumns, "judge", refuse),
         (strategies._Whole, "judge", refuse),
         (strategies, "_PORTIONS_HELD", 3),
     ],
     "in pieces": [
-        (strategies._InColumns, "judge", refuse),
+        (strategies.InColumns, "judge", refuse),
         (strategies._Whole, "judge", refuse),
         (strategies._ByKey, "judge", refuse),
         (in_pieces, "_EXPLAINED_MAX", 14),
@@ -48,7 +48,7 @@ WAYS: dict[str, list[tuple[Any, str, Any]]] = {
     "in columns": [
         (strategies._Whole, "judge", refuse),
         (strategies._ByKey, "judge", refuse),
-        (strategies._InPieces, "judge", refuse),
+        (strategies.InPieces, "judge", refuse),
         (in_columns, "_EXPLAINED_MAX", 7),
         (columns, "_PACKED_EVERY", 5),
     ],

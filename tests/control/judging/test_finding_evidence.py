@@ -10,7 +10,7 @@ from labrys.checkers.run.facts.losses import FileLoss, PowerLoss
 from labrys.checkers.run.facts.notes import Note, notes_of, with_notes
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.judging.rules.finding_evidence import with_evidence
-from labrys.control.nemesis.ledger import Ledger, _read_losses
+from labrys.control.nemesis.ledger import Ledger, read_losses
 from labrys.control.report.terminal.text import checker_lines
 
 
@@ -84,7 +84,7 @@ def test_losses_are_beside_the_ledger_and_a_damaged_line_hides_no_other(tmp_path
     path, loss = tmp_path / "faults.jsonl", PowerLoss(7, "n1", 1, (FileLoss("wal", "gone"),))
     (tmp_path / "losses.jsonl").write_text("of an attempt before")
     with Ledger(path, int) as ledger:
-        ledger._note_losses(7, [loss])
+        ledger.note_losses(7, [loss])
     with (tmp_path / "losses.jsonl").open("ab") as file:
         file.write(b'{"fault": \xff')
-    assert (_read_losses(path), path.read_text()) == ([loss], "")
+    assert (read_losses(path), path.read_text()) == ([loss], "")

@@ -47,7 +47,7 @@ def checked_by(strategy: Any, path: Path, how: check_file.Reading) -> check_file
 
 
 def in_columns(events: EventFile, model: str) -> CheckResult:
-    return strategies._InColumns(Linearizable(model)).judge(events, Evidence())
+    return strategies.InColumns(Linearizable(model)).judge(events, Evidence())
 
 
 @pytest.mark.parametrize("spread_min", [pytest.param(0, marks=pytest.mark.integration), 250_000])
@@ -65,7 +65,7 @@ def test_the_answer_is_that_for_the_whole_history(
         acts = {**good, "d": messy(rng)} if seed % 2 else good
         history = interleaved(rng, {key: as_history(some).ops for key, some in acts.items()})
         path.write_bytes(b"".join(encode_op(op) + b"\n" for op in history.ops))
-        checked = checked_by(strategies._InColumns, path, how)
+        checked = checked_by(strategies.InColumns, path, how)
         whole = checked_by(strategies._Whole, path, how)
         verdicts.add(checked.verdict.value)
         assert msgspec.json.encode(checked) == msgspec.json.encode(whole)

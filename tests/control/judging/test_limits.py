@@ -11,7 +11,7 @@ import pytest
 from tests.checkers.recorded import read_text
 from tests.control.judging.flags import reading
 
-from labrys.checkers.budget import _Overdue
+from labrys.checkers.budget import Overdue
 from labrys.checkers.checker import Evidence, Limits
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.linearizability import checker, explain
@@ -82,7 +82,7 @@ def test_violation_of_a_stored_run_outlasts_a_checker_that_never_ends(
     assert [one.verdict.value for one in results.values()] == ["invalid", "unknown", "unknown"]
 
 
-@pytest.mark.parametrize(("limit", "flag"), [(_Overdue, "timeout"), (MemoryError, "memory")])
+@pytest.mark.parametrize(("limit", "flag"), [(Overdue, "timeout"), (MemoryError, "memory")])
 @pytest.mark.parametrize("text", [STALE, history(("write", 1)) + STALE], ids=["distinct", "few"])
 def test_violation_stands_without_its_explanation(
     tmp_path: Path,

@@ -12,7 +12,7 @@ from labrys.checkers.run.messages import Messages
 from labrys.control.errors import UsageError
 from labrys.control.maelstrom import flood, journal
 from labrys.control.maelstrom.router import Router
-from labrys.control.nemesis.network.net import Delay, Drop, Lose, Mute, _Double, _Shuffle
+from labrys.control.nemesis.network.net import Delay, Double, Drop, Lose, Mute, Shuffle
 from labrys.control.sim.simulator import MS_NS, World
 from labrys.control.store.files.trace import Kind
 from labrys.control.systems.builtin.maelstrom import Maelstrom, Settings
@@ -238,7 +238,7 @@ def test_standing_latency(dist, spread_ms):
 
 def test_clients_have_no_latency_and_services_no_faults():
     bench = Bench(latency=100.0)
-    for rule in (Lose(100), Delay(500), _Double(100, 1)):
+    for rule in (Lose(100), Delay(500), Double(100, 1)):
         bench.net.impair("n1", rule)
     bench.send("n1", "lin-tso", type="ts")
     bench.send("n1", "n1")
@@ -256,7 +256,7 @@ def test_a_delay_keeps_the_order_unless_it_may_not(may_reorder):
 
 def test_doubled_messages_are_counted():
     bench = Bench()
-    bench.net.impair("n1", _Double(30, 50))
+    bench.net.impair("n1", Double(30, 50))
     numbers = bench.numbers()
     assert [*dict.fromkeys(numbers)] == [*range(200)]
     copies = bench.net.clear("n1", "duplicate")["packets"]
@@ -265,7 +265,7 @@ def test_doubled_messages_are_counted():
 
 def test_the_evidence_of_reordering_is_what_overtook():
     bench = Bench()
-    bench.net.impair("n1", _Shuffle(30, 50))
+    bench.net.impair("n1", Shuffle(30, 50))
     numbers = bench.numbers()
     assert sorted(numbers) == [*range(200)]
     early = sum(number > min(numbers[at:]) for at, number in enumerate(numbers))

@@ -23,7 +23,7 @@ from labrys.control.experiments.shrinking.smaller import explicit, with_faults
 from labrys.control.nemesis.events.watches import RequestWatch, Wish
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.timing.episodes.application import ApplicationRounds
-from labrys.control.nemesis.timing.fault_plan import _at_their_places
+from labrys.control.nemesis.timing.fault_plan import at_their_places
 from labrys.control.nemesis.timing.pace import InRounds, Pace
 from labrys.control.nemesis.timing.progress import Progress
 from labrys.control.nemesis.timing.schedule import Timetable
@@ -171,7 +171,7 @@ def test_faults_meet_requests_and_meet_them_again_from_a_list(tmp_path: Path) ->
     assert len(met) >= 3
     assert re.search(r"paused [\d.]+ ms after \w+ on k\d+ was", outcome.run.history.read_text())
     spec = explicit(outcome.run)
-    pinned = _at_their_places(spec.fault_plan, read_ledger(outcome.run.ledger))
+    pinned = at_their_places(spec.fault_plan, read_ledger(outcome.run.ledger))
     again = played(resolve(msgspec.to_builtins(with_faults(spec, pinned))), tmp_path)
     assert [(at["place"], at["after_s"]) for at in events_of(again)] == met
 
@@ -194,7 +194,7 @@ def test_an_episode_sends_only_a_few_operations() -> None:
 
 def test_slow_recoveries_cost_no_fault_its_episodes() -> None:
     kinds = [kind(name, EVERYTHING) for name in ("kill", "clock")]
-    kinds[1]._is_optional = True
+    kinds[1].is_optional = True
     counts = Counter(op.f for op in starts(in_episodes(kinds, 12, recovery_s=25)))
     assert counts == {"kill": 6, "clock": 6}
 

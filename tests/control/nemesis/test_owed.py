@@ -45,7 +45,7 @@ class Rig:
         packages = build_packages(["kill", "pause"], FakeEnvironment(), self.system)
         self.ledger = Ledger(folder / "faults.jsonl", lambda: 0, is_durable=False)
         self.nemesis = Nemesis(packages, self.ledger, random.Random(1))
-        self.nemesis._down.supervisor = self
+        self.nemesis.down.supervisor = self
         self.is_watched = lambda node: True
 
     def play(self, plan, step_s=0, *, is_for_each=True):
@@ -53,8 +53,8 @@ class Rig:
         nemesis = self.nemesis
         faults = nemesis.fixed(plan) if plan else nemesis.generator(Timetable(2))
         steps = listed_steps(plan) if plan else first_steps(faults)
-        retries = Retries(lambda: nemesis._active.missed, is_for_each=is_for_each)
-        owed = Owed(nemesis._by_f, steps, 6 * S, retries, keeps_gaps=bool(plan))
+        retries = Retries(lambda: nemesis.active.missed, is_for_each=is_for_each)
+        owed = Owed(nemesis.by_f, steps, 6 * S, retries, keeps_gaps=bool(plan))
         source = WithOwedFaults(generator.any_of(generator.sleep(999), faults), owed)
         ctx, played = Context(0, NEMESIS_MASK, NEMESIS_MASK, (NEMESIS,), random.Random(1)), []
         while step := source.op(ctx):

@@ -28,7 +28,7 @@ def kind(name: str, plan: dict[str, Any], hold_s: float | None = None) -> Any:
         stop_f=f"stop-{name}",
         weight=1,
         system=None,
-        _is_optional=False,
+        is_optional=False,
         hold_s=hold_s,
         interval_s=None,
         env=SimpleNamespace(nodes=("n1", "n2", "n3")),

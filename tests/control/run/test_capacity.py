@@ -37,7 +37,7 @@ def test_it_warns_once_and_ends_in_time(tmp_path, monkeypatch, fields, disk_mib,
         return SimpleNamespace(free=free(*disk_mib) * memory.MIB)
 
     monkeypatch.setattr(capacity.shutil, "disk_usage", disk_usage)
-    monkeypatch.setattr(memory, "_free_mib", lambda: free(*memory_mib))
+    monkeypatch.setattr(memory, "memory_left_mib", lambda: free(*memory_mib))
     monkeypatch.setattr(memory, "resident_mib", lambda: 50)
     scenario = Scenario.of(resolve({"env": "sim", "time_limit": 1000.0} | fields))
     said, stop = [], Stop(Interruption())
@@ -54,7 +54,7 @@ def test_it_warns_once_and_ends_in_time(tmp_path, monkeypatch, fields, disk_mib,
 
 def test_another_program_that_starts_causes_no_warning(tmp_path, monkeypatch):
     monkeypatch.setattr(capacity.shutil, "disk_usage", lambda path: SimpleNamespace(free=10**12))
-    monkeypatch.setattr(memory, "_free_mib", lambda: 9_000 - 500 * (second > 20))
+    monkeypatch.setattr(memory, "memory_left_mib", lambda: 9_000 - 500 * (second > 20))
     scenario, said = Scenario.of(resolve({"env": "sim", "time_limit": 30_000.0})), []
     watch = capacity.Capacity(scenario, tmp_path, lambda: 0, said.append, Stop(Interruption()))
     watch.see(Op(OpType.INFO, NEMESIS, "phase", 0, 0, value="main"))
@@ -77,7 +77,7 @@ def test_a_run_that_ends_for_lack_of_room_is_unknown_and_says_how_long_it_ran(tm
 def test_a_long_test_of_weak_transactions_says_before_its_start_what_would_fit(
     tmp_path, monkeypatch
 ):
-    monkeypatch.setattr(memory, "_free_mib", lambda: 90_000)
+    monkeypatch.setattr(memory, "memory_left_mib", lambda: 90_000)
     monkeypatch.setattr(memory, "resident_mib", lambda: 50)
 
     def warnings(**fields):

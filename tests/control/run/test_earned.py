@@ -93,7 +93,7 @@ class Client(Client):
 OWN_MODEL = """
 from msgspec.structs import replace
 from labrys.checkers.models.model import Model
-from labrys.workloads import unique_ids
+from labrys.workloads.builtin import unique_ids
 
 class Tickets(Model):
     functions = {"generate": "generate"}

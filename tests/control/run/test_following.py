@@ -14,7 +14,7 @@ from labrys.control.experiments.replay.replay import as_recorded, compared
 from labrys.control.experiments.shrinking.smaller import explicit
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.storage.corrupt_plan import FLIP
-from labrys.control.nemesis.timing.fault_plan import _at_their_places
+from labrys.control.nemesis.timing.fault_plan import at_their_places
 from labrys.control.run.lifecycle import Outcome, run_test
 from labrys.control.spec.spec import Spec, rerun_command, resolve, to_yaml
 
@@ -67,7 +67,7 @@ def test_a_plan_with_an_at_of_its_own_names_no_event(tmp_path: Path) -> None:
     outcome = small(tmp_path, faults=faults, fault_rounds=4)
     assert outcome.results["errors"] == []
     listed = resolve(msgspec.to_builtins(explicit(outcome.run)))
-    pinned = _at_their_places(listed.fault_plan, read_ledger(outcome.run.ledger))
+    pinned = at_their_places(listed.fault_plan, read_ledger(outcome.run.ledger))
     assert {(each.kind, "matching" in each.plan) for each in pinned} == {
         ("corrupt", False),
         ("kill", True),

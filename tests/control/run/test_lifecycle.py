@@ -69,7 +69,7 @@ def test_removal_that_a_sleeper_makes_after_the_heal_is_undone_all_the_same(
         heal(nemesis)
         heals += 1
         if heals == 1:
-            (membership,) = nemesis._packages
+            (membership,) = nemesis.packages
             system = membership.system
             assert isinstance(system, RaftKv)
             system.change_members(10, remove=["n3"])

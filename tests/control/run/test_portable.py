@@ -19,7 +19,7 @@ from labrys.control.experiments.replay.replay import after_invalid, recorded_for
 from labrys.control.report.from_here import from_here
 from labrys.control.report.terminal.text import run_page
 from labrys.control.run.diagnostics.tested import record_tested
-from labrys.control.run.versions import _changed, _changed_here
+from labrys.control.run.versions import changed_between, changed_here
 from labrys.control.spec.project.tested import read_tested
 from labrys.control.spec.spec import read_spec, rerun_command, resolve
 from labrys.control.store.provenance import git as _git
@@ -212,7 +212,7 @@ def test_without_its_project_a_run_has_the_python_files_of_its_test(project, mon
     (run.path / "shrunk.yaml").write_text("system: ./tests/db.py")
     for name in ("test.yaml", "shrunk.yaml"):
         assert read_spec(run.path / name)["system"] == spec.system
-    assert _changed(run, set_up(spec)) == []
+    assert changed_between(run, set_up(spec)) == []
     assert sorted(run.path.rglob("*")) == sorted([*before, run.path / "shrunk.yaml"])
 
 
@@ -222,7 +222,7 @@ def test_a_program_beside_the_project_is_kept_and_known_again(project, monkeypat
     run = installed(system_options={"upload": "../../beside/__init__.py"})
     shutil.rmtree(project.parent / "beside")
     run = without_project(run, project, monkeypatch)
-    assert _changed(run, set_up(repeated(run)[0])) == []
+    assert changed_between(run, set_up(repeated(run)[0])) == []
 
 
 def test_a_spec_does_not_take_the_single_copy_for_a_file_of_that_name(project, monkeypatch):
@@ -295,13 +295,13 @@ def test_in_another_checkout_it_has_the_files_there_and_names_what_differs(
     spec, _ = repeated(run)
     assert spec.system == str(other / "tests/db.py")
     assert spec.system_options["config"] == str(other / "tests/db.conf")
-    changed = _changed(run, set_up(spec))
+    changed = changed_between(run, set_up(spec))
     assert changed[:2] == [
         f"commit ({old[:10]}, now {new[:10]})",
         "checkout (clean; now dirty: bin/db)",
     ]
     assert [each.split()[0] for each in changed[2:]] == ["bin/db", "tests/db.py"]
-    assert _changed_here(run) == changed
+    assert changed_here(run) == changed
     said = after_invalid(run, INVALID, 0, changed)
     assert "Changed since then: commit" in said
     assert "Timing" not in said
@@ -354,7 +354,7 @@ def test_another_image_is_named(project):
     first, second = installed(), installed()
     write_tested(first.path, first.spec(), images=images_of([node, pulled]))
     write_tested(second.path, second.spec(), images={"db:7": "sha256:bb"})
-    assert _changed(first, second) == ["image db:7 (sha256:aa, now sha256:bb)"]
+    assert changed_between(first, second) == ["image db:7 (sha256:aa, now sha256:bb)"]
 
 
 @pytest.mark.parametrize("links", ["gone", "folders"])
@@ -385,4 +385,4 @@ def test_a_run_alone_replays_to_the_byte_and_names_an_edit(tmp_path, monkeypatch
     with (renamed / "mydb_service.py").open("a") as service:
         service.write("# edited\n")
     monkeypatch.chdir(renamed)
-    assert [each.split()[0] for each in _changed_here(run)] == ["mydb_service.py"]
+    assert [each.split()[0] for each in changed_here(run)] == ["mydb_service.py"]

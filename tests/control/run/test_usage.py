@@ -70,7 +70,7 @@ def test_a_starved_or_failing_node_is_skipped(tmp_path, monkeypatch):
         for number in (0, 1):
             ledger.record(number, FaultStage.PLANNED, "oom", targets=[nodes[number]])
         ledger.record(1, FaultStage.UNDONE, "oom")
-        watch = resource_watch.ResourceWatch(stage, tmp_path, lambda: ledger._active)
+        watch = resource_watch.ResourceWatch(stage, tmp_path, lambda: ledger.active)
         watch.begin()
         watch.end()
     assert {each.node for each in read_usage(tmp_path)} == {"healed"}

@@ -67,7 +67,7 @@ def test_the_seed_draws_the_knobs_that_are_not_given():
 @pytest.mark.usefixtures("assumed_kernel")
 def test_the_swarm_gives_a_database_a_light_load_and_no_options_of_others(system, monkeypatch):
     # To find that out, labrys would download etcd.
-    monkeypatch.setattr(find_system("etcd"), "_has_limit", lambda *_: True)
+    monkeypatch.setattr(find_system("etcd"), "has_limit", lambda *_: True)
     spec = resolve({**ETCD, "system": system})
     drawn = [vary(spec, seed, {"system", "workload"}) for seed in range(210, 245)]
     own = {*find_system(system).swarm_options(with_limits=True)}

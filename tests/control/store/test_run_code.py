@@ -99,8 +99,8 @@ def make(more="", **fields):
 
 def forget_files():
     own_file._load.cache_clear()
-    for path in [path for path in own_file._loaded if Path(path).is_relative_to(Path.cwd().parent)]:
-        del own_file._loaded[path]
+    for path in [path for path in own_file.loaded if Path(path).is_relative_to(Path.cwd().parent)]:
+        del own_file.loaded[path]
     sys.modules.pop("neighbour_of_db", None)
 
 

@@ -43,7 +43,7 @@ class Run:
         ]
         faults = self.results["checkers"]["availability"]["data"]["faults"]
         leaders = {each["id"]: each["leader"] for each in faults if "leader" in each}
-        self.evidence = Evidence(read_ledger(run.ledger), _leaders=leaders)
+        self.evidence = Evidence(read_ledger(run.ledger), leaders=leaders)
         self.periods = FaultPeriods(self.evidence.faults)
 
     def figures(self, operations):
@@ -102,7 +102,7 @@ def broken(runs, histories, limits):
     return {
         (each.test, each.key, each.limit)
         for limit in limits
-        for each in summary(*results, limits={"calm": limit, "faults": limit})._broken_limits
+        for each in summary(*results, limits={"calm": limit, "faults": limit}).broken_limits
     }
 
 

@@ -361,7 +361,7 @@ def app_that_exits_at_6_s(away_s, *, is_dated=False, write_s=3, database=(STARTE
     ]
     logs, zero = {"app1": log, "database": database}, datetime(2026, 1, 1, tzinfo=UTC)
     (checker,) = find_system(TIERS).checkers()
-    return checker.check(History(write), Evidence(faults, logs=logs, _started_at=zero)).verdict
+    return checker.check(History(write), Evidence(faults, logs=logs, started_at=zero)).verdict
 
 
 @pytest.mark.parametrize("is_dated", [False, True])

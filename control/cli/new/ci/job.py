@@ -168,7 +168,7 @@ def job(service: str, system: str | None) -> tuple[Path, str]:
 
     It runs the suite that `labrys new --ci` writes for a system without drivers and containers.
     """
-    return _job(service, _nightly_suite.path_of(system), _Needs([_labrys()]))
+    return job_with(service, _nightly_suite.path_of(system), _Needs([_labrys()]))
 
 
 def source() -> str:
@@ -176,7 +176,7 @@ def source() -> str:
     return _labrys().requirement
 
 
-def _place_of(service: str, project: Path) -> Path:
+def place_of(service: str, project: Path) -> Path:
     """Return where the service looks for the job of a project. Raises UsageError."""
     top = top_of(project)
     if not _PLAIN_FOLDER.fullmatch(folder := os.path.relpath(project.resolve(), top)):
@@ -187,12 +187,12 @@ def _place_of(service: str, project: Path) -> Path:
     return (project if folder == "." else Path(os.path.relpath(top))) / FILES[service][0]
 
 
-def _about_variables(service: str, names: Sequence[str]) -> str:
+def about_variables(service: str, names: Sequence[str]) -> str:
     it = "it" if len(names) == 1 else "them"
     return f"reads {', '.join(names)} from the environment; add {it} to {_SET_IT[service]}"
 
 
-def _needs_of(specs: Sequence[Spec], given: Collection[str], read: Collection[str]) -> _Needs:
+def needs_of(specs: Sequence[Spec], given: Collection[str], read: Collection[str]) -> _Needs:
     """Return what these tests need in the project of the current folder.
 
     The user has set the variables `given`, and loading the tests has `read` some variables.
@@ -221,7 +221,7 @@ def _needs_of(specs: Sequence[Spec], given: Collection[str], read: Collection[st
         *trial.variables,
         *sources.likely_variables(),
         *(name for file in composed for name in _variables_in(file)),
-        *secret_options._VARIABLE.findall(repr([*map(secret_options.without_secrets, specs)])),
+        *secret_options.VARIABLE.findall(repr([*map(secret_options.without_secrets, specs)])),
     }
     return _Needs(
         packages,
@@ -331,12 +331,12 @@ def _is_built_here(image: str) -> bool:
         return False
 
 
-def _job(service: str, suite: Path, needs: _Needs) -> tuple[Path, str]:
+def job_with(service: str, suite: Path, needs: _Needs) -> tuple[Path, str]:
     path, text = FILES[service]
     runner = _RUNNER_FOR_NAMESPACES * needs.namespaces + _RUNNER_FOR_SIMULATION * needs.simulation
     inside = "" if needs.folder == "." else f"{needs.folder}/"
     notes = [f"The job and the commands that it prints run in {inside}."] if inside else []
-    notes += [f"The test {_about_variables(service, needs.variables)}."] if needs.variables else []
+    notes += [f"The test {about_variables(service, needs.variables)}."] if needs.variables else []
     steps = [
         _step(service, [each], [name for name in _OF_INSTALLING if f"${{{name}:" in each])
         for each in _steps(service, needs)

@@ -30,7 +30,7 @@ def command() -> Sequence[str] | None:
     return None
 
 
-def _is_old(words: Sequence[str]) -> bool:
+def is_old(words: Sequence[str]) -> bool:
     """Whether this is Compose 1, which prints no JSON and the services of all profiles."""
     return " version 1." in (_version(words) or "").partition("\n")[0]
 
@@ -46,7 +46,7 @@ def _version_of(*words: str) -> str | None:
     return None if done.returncode else done.stdout
 
 
-def _entries(name: str, service: Model) -> list[str]:
+def entries_of(name: str, service: Model) -> list[str]:
     """Return how a spec names the containers of a service: `db`, or `app:1` and `app:2`."""
     count = str(service.get("scale", (service.get("deploy") or {}).get("replicas", 1)))
     if count == "1" or not count.isdecimal():
@@ -54,7 +54,7 @@ def _entries(name: str, service: Model) -> list[str]:
     return [f"{name}:{number}" for number in range(1, int(count) + 1)]
 
 
-def _service_of(entry: str) -> str:
+def service_of_entry(entry: str) -> str:
     """Return the service of `db` or `app:2`."""
     return entry.partition(":")[0]
 
@@ -118,7 +118,7 @@ def labelled(model: Model, folder: Path, labels: Mapping[str, str]) -> dict[str,
     for kind in ("networks", "volumes"):
         own[kind] = {name: _own(each, labels) for name, each in (model.get(kind) or {}).items()}
     own["networks"].setdefault("default", {"labels": dict(labels)})
-    prefix = _project_name(model, folder)
+    prefix = project_name(model, folder)
     own["services"] = {
         # An image without a name would get a new one in each run.
         name: {
@@ -131,7 +131,7 @@ def labelled(model: Model, folder: Path, labels: Mapping[str, str]) -> dict[str,
     return own
 
 
-def _project_name(model: Model, folder: Path) -> str:
+def project_name(model: Model, folder: Path) -> str:
     """Return the name that the project has when the user starts it."""
     return str(model.get("name") or re.sub("[^a-z0-9_-]", "", folder.name.lower()).lstrip("_-"))
 

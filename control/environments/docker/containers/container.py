@@ -37,46 +37,46 @@ class Program:
         self._was_killed = was_killed
         self._ended_itself = False
         self.container = container
-        self._lives: Lives | None = None
+        self.lives: Lives | None = None
         self._events: Any = None
-        self._output: Output | None = None
+        self.output: Output | None = None
         self._following = ExitStack()
         self._finished = ""
         """When it had last ended before it was watched; the engine may have forgotten that."""
 
-    def _watch(self, on_change: Callable[[], None] = lambda: None) -> None:
+    def watch(self, on_change: Callable[[], None] = lambda: None) -> None:
         """Record its starts and ends until `_unwatch`, and call `on_change` after each."""
         container = self.container
         assert container.client is not None, "made by a client"
-        self._lives = Lives(container.attrs["Config"].get("StopSignal"), on_change)
+        self.lives = Lives(container.attrs["Config"].get("StopSignal"), on_change)
         self._finished = container.attrs["State"]["FinishedAt"]
         filters: dict[str, Any] = {"container": container.id, "event": EVENTS}
-        with self._asked("watching"):
+        with self.asked("watching"):
             since_s = int(self._since_s)
             self._events = container.client.events(since_s, filters=filters, decode=True)
-        self._lives.follow(self._events)
+        self.lives.follow(self._events)
 
-    def _follow(self) -> None:
+    def follow(self) -> None:
         """Copy the output of a watched container while it is written, until `save_log`.
 
         The copy is not masked yet, so it stays outside the run directory.
         """
         folder = self._following.enter_context(temporary_folder("output", on_disk()))
-        self._output = self._output_to(folder / "log")
-        self._following.callback(self._output.end)
-        self._output.follow()
+        self.output = self._output_to(folder / "log")
+        self._following.callback(self.output.end)
+        self.output.follow()
 
-    def _unwatch(self) -> None:
+    def unwatch(self) -> None:
         self._following.close()
-        if self._lives is not None and self._events is not None:
+        if self.lives is not None and self._events is not None:
             self._events.close()
-            self._lives.join()
+            self.lives.join()
             self._events._response.close()  # the SDK leaves it to the garbage collector
             self._events = None
 
     def state(self) -> State:
         """Return whether the database runs, is paused or is dead."""
-        with self._asked("checking the state of"):
+        with self.asked("checking the state of"):
             self.container.reload()
         found = self.container.attrs["State"]
         if found["Paused"]:
@@ -88,7 +88,7 @@ class Program:
         if self.state() is State.DEAD:
             self._ended_itself |= _has_run(self.container) and not self._was_killed
             self._was_killed = False
-            with self._asked("starting"):
+            with self.asked("starting"):
                 self.container.start()
             self.state()
 
@@ -97,9 +97,9 @@ class Program:
         if self.state() is State.DEAD:
             return
         self._was_killed = True
-        with self._asked("killing"):
+        with self.asked("killing"):
             self.container.kill()
-        with self._asked("waiting for"):
+        with self.asked("waiting for"):
             self.container.wait(timeout=KILL_TIMEOUT_S)
         self.state()
 
@@ -108,35 +108,35 @@ class Program:
         if self.state() is not State.DEAD:
             self._was_killed = True
             grace_s = self.container.attrs["Config"].get("StopTimeout")
-            with self._asked("stopping"):  # With a negative limit, Docker would wait for ever.
+            with self.asked("stopping"):  # With a negative limit, Docker would wait for ever.
                 self.container.stop(timeout=GRACE_S if grace_s is None or grace_s < 0 else grace_s)
 
     def pause(self) -> None:
         """Stop all its processes for a while."""
-        with self._asked("pausing"):
+        with self.asked("pausing"):
             self.container.pause()
 
     def resume(self) -> None:
         """Let them continue, if they are paused."""
         if self.state() is State.STOPPED:
-            with self._asked("continuing"):
+            with self.asked("continuing"):
                 self.container.unpause()
 
     def log(self, lines: int | Literal["all"] = "all") -> str:
         """Return its output, or the last lines of it."""
-        with self._asked("reading the log of"):
+        with self.asked("reading the log of"):
             return self.container.logs(tail=lines, since=self._since_s).decode(errors="replace")
         return ""
 
     def save_log(self, into: Path) -> None:
         """Write its whole output to the folder `into`, with marks as `process` makes them."""
         is_dead = self.state() is State.DEAD
-        lives, is_known = self._lives, True
+        lives, is_known = self.lives, True
         if lives is not None:
             finished = self.container.attrs["State"]["FinishedAt"]
             until_ns = 0 if finished == self._finished else time_ns(finished) or 0
             is_known = lives.endings(until_ns) is not None
-        output, self._output = self._output or self._output_to(into / "log"), None
+        output, self.output = self.output or self._output_to(into / "log"), None
         with self._following:
             output.end()
             try:
@@ -152,11 +152,11 @@ class Program:
             raise ClusterError(f"{self._node}: Docker did not report the container's exit status")
 
     def _output_to(self, file: Path) -> Output:
-        lives = self._lives or Lives(None, lambda: None)
-        return Output(self.container, lives, self._since_s, file, self._asked)
+        lives = self.lives or Lives(None, lambda: None)
+        return Output(self.container, lives, self._since_s, file, self.asked)
 
     @contextmanager
-    def _asked(self, what: str) -> Iterator[None]:
+    def asked(self, what: str) -> Iterator[None]:
         """Turn errors of the engine into ClusterError, but a conflict into nothing."""
         try:
             yield
@@ -177,44 +177,44 @@ def variables(environ: Mapping[str, str]) -> dict[str, str]:
 class Programs:
     """The part of an environment whose databases are containers: what a system does to them."""
 
-    _programs: dict[str, Program]
+    programs: dict[str, Program]
     """By node. One that does not exist yet is dead."""
 
     def start(self, node: str) -> None:
         """Start the database, unless it is running or paused."""
-        self._programs[node].start()
+        self.programs[node].start()
 
     def kill(self, node: str) -> None:
         """Kill the container of the database."""
-        if node in self._programs:
-            self._programs[node].kill()
+        if node in self.programs:
+            self.programs[node].kill()
 
     def pause(self, node: str) -> None:
         """Pause it."""
-        if node in self._programs:
-            self._programs[node].pause()
+        if node in self.programs:
+            self.programs[node].pause()
 
     def resume(self, node: str) -> None:
         """Continue it."""
-        if node in self._programs:
-            self._programs[node].resume()
+        if node in self.programs:
+            self.programs[node].resume()
 
     def state(self, node: str) -> State:
         """Return the state of the database."""
-        return self._programs[node].state() if node in self._programs else State.DEAD
+        return self.programs[node].state() if node in self.programs else State.DEAD
 
     def log_tail(self, node: str, lines: int) -> tuple[str, ...]:
         """Return the last lines of the output of the database."""
-        return tuple(self._programs[node].log(lines).splitlines())
+        return tuple(self.programs[node].log(lines).splitlines())
 
     def _unwatch(self) -> None:
-        for program in self._programs.values():
-            program._unwatch()
+        for program in self.programs.values():
+            program.unwatch()
 
     def collect_logs(self, node: str, into: Path) -> None:
         """Write the output of the database to `into`."""
-        if node in self._programs:
-            self._programs[node].save_log(into)
+        if node in self.programs:
+            self.programs[node].save_log(into)
 
 
 def _has_run(container: Container) -> bool:

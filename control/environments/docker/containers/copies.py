@@ -145,7 +145,7 @@ class Copies:
         try:
             path.stat()
         except OSError as error:
-            if isinstance(error, FileNotFoundError) and not ownership._own_container():
+            if isinstance(error, FileNotFoundError) and not ownership.own_container():
                 return True
             try:  # The engine may see more than labrys.
                 self._created(["true"], [Mount("/original", str(path), "bind", read_only=True)])

@@ -17,8 +17,8 @@ SERVICE: Final = "com.docker.compose.service"
 _NUMBER: Final = "com.docker.compose.container-number"
 _FOLDER: Final = "com.docker.compose.project.working_dir"
 """Labels that compose gives its containers."""
-_ENTRY: Final = "labrys.service"
-"""The label with what `_entry_of` returns."""
+ENTRY: Final = "labrys.service"
+"""The label with what `entry_of` returns."""
 ATTACHED: Final = "labrys.attached"
 """The label of a sidecar (see `containers`) with the id of the container that it belongs to."""
 
@@ -44,7 +44,7 @@ def attachable(client: "docker.DockerClient", cluster: Cluster) -> "list[Contain
     from labrys.control.environments.docker import engine
 
     containers = find(client, cluster)
-    _owners(dict(zip(cluster.services, containers, strict=True)))
+    owners(dict(zip(cluster.services, containers, strict=True)))
     for service, container in zip(cluster.services, containers, strict=True):
         users = client.containers.list(
             filters={"label": f"{ATTACHED}={container.id}"}, ignore_removed=True
@@ -80,9 +80,9 @@ def find(client: "docker.DockerClient", cluster: Cluster) -> "list[Container]":
     return found
 
 
-def _entry_of(container: "Container") -> str:
+def entry_of(container: "Container") -> str:
     """Return how a spec names a container that compose has made: `db`, or `app:2`."""
-    return str(container.labels.get(_ENTRY) or container.labels[SERVICE])
+    return str(container.labels.get(ENTRY) or container.labels[SERVICE])
 
 
 def _names_of(container: "Container") -> tuple[str | None, ...]:
@@ -90,7 +90,7 @@ def _names_of(container: "Container") -> tuple[str | None, ...]:
     return container.name, service, f"{service}:{container.labels.get(_NUMBER)}"
 
 
-def _owners(containers: "Mapping[str, Container]") -> "dict[str, Container]":
+def owners(containers: "Mapping[str, Container]") -> "dict[str, Container]":
     """Return by service the container whose network it has: mostly its own.
 
     Raises UsageError if faults cannot be injected into one of them.

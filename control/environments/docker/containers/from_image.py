@@ -54,12 +54,12 @@ class ImagesEnvironment(Programs, DockerEnvironment):
     ) -> None:
         """See `ContainerNodes`; `build_gate` returns the program that `graft` needs."""
         super().__init__(nodes, run_dir, say)
-        self._programs: dict[str, Program] = {}
+        self.programs: dict[str, Program] = {}
         self._build_gate = build_gate
         self._copies: Copies | None = None
         self._copies_lock = threading.Lock()
-        self.supervisor = ContainerSupervisor(Origin.IMAGE, self, self._programs, self._launch)
-        labels, driver = engine.labels(self._run_dir), DriverConfig("local", LOG_VOLUME)
+        self.supervisor = ContainerSupervisor(Origin.IMAGE, self, self.programs, self._launch)
+        labels, driver = engine.labels(self.run_dir), DriverConfig("local", LOG_VOLUME)
         self._volumes = {node: f"labrys-{token_hex(4)}-{node}" for node in nodes}
         self._mounts = {
             node: [Mount(self.log_dir(node), volume, labels=labels, driver_config=driver)]
@@ -78,10 +78,10 @@ class ImagesEnvironment(Programs, DockerEnvironment):
         `options` and `command`, an image with its arguments, are the words of `docker run`. Raises
         UsageError if Docker refuses them, or if faults could not be kept to such a container.
         """
-        if node not in self._programs:
-            self._programs[node] = Program(node, self._made(node, options, command))
-            self._programs[node]._watch()
-            self._programs[node]._follow()
+        if node not in self.programs:
+            self.programs[node] = Program(node, self._made(node, options, command))
+            self.programs[node].watch()
+            self.programs[node].follow()
         was_dead = self.state(node) is State.DEAD
         if was_dead:
             put_assertions_aside(self, node)
@@ -105,7 +105,7 @@ class ImagesEnvironment(Programs, DockerEnvironment):
         self.start_first(node, [*options, *launch.options], launch.argv, launch.data_dir)
 
     def _made(self, node: str, options: Sequence[str], command: Sequence[str]) -> Container:
-        options = _with_whole_log(options, self._containers[node])
+        options = _with_whole_log(options, self.containers[node])
         options = [*_without_proxies(), *run_mounts.with_copies(options, self._copies_for(node))]
         options.append(f"--volume={self._volumes[node]}:{self.log_dir(node)}")
         container = self._created(node, [*options, *command])
@@ -125,17 +125,17 @@ class ImagesEnvironment(Programs, DockerEnvironment):
         return container
 
     def _created(self, node: str, words: Sequence[str]) -> Container:
-        machine = self._containers[node]
+        machine = self.containers[node]
         network = f"container:{machine.id}"
         # Some faults look into the processes of the database.
         processes = network if "ptrace" in self._needs else ""
-        labels = {**engine.labels(self._run_dir), engine.DATABASE: node}
+        labels = {**engine.labels(self.run_dir), engine.DATABASE: node}
         marks = [word for name, value in labels.items() for word in ("--label", f"{name}={value}")]
         place = ("--name", f"{machine.name}-database", "--network", network, "--pid", processes)
         done = _docker("create", *marks, *place, *words)
         if done.returncode != 0:
             raise UsageError(f"{node}: docker create {' '.join(words)}: {done.stderr.strip()}")
-        container = self._engine().containers.get(done.stdout.split()[-1])
+        container = self.engine().containers.get(done.stdout.split()[-1])
         host = container.attrs["HostConfig"]
         is_elsewhere = host["NetworkMode"] != network
         reason = obstacle(
@@ -152,14 +152,14 @@ class ImagesEnvironment(Programs, DockerEnvironment):
         """Return the copies of the run, which all nodes share."""
         with self._copies_lock:
             if self._copies is None:
-                image, labels = self._containers[node].attrs["Image"], engine.labels(self._run_dir)
-                self._copies = Copies(self._engine(), image, self._run_dir, labels, self._say)
+                image, labels = self.containers[node].attrs["Image"], engine.labels(self.run_dir)
+                self._copies = Copies(self.engine(), image, self.run_dir, labels, self._say)
             return self._copies
 
     def _is_of_run(self, volume: str) -> bool:
         """Whether only containers of this run use a volume."""
-        users = self._engine().api.containers(all=True, filters={"volume": volume})
-        return all(each["Labels"].get(engine.RUN) == str(self._run_dir) for each in users)
+        users = self.engine().api.containers(all=True, filters={"volume": volume})
+        return all(each["Labels"].get(engine.RUN) == str(self.run_dir) for each in users)
 
 
 def pull(image: str, say: Say) -> None:

@@ -10,9 +10,9 @@ from docker.errors import DockerException
 from docker.models.containers import Container
 
 from labrys.control.environments.docker import engine
-from labrys.control.environments.docker.containers.compose import _service_of
+from labrys.control.environments.docker.containers.compose import service_of_entry
 from labrys.control.environments.docker.containers.copies import original_of
-from labrys.control.environments.docker.containers.discovery import SERVICE, _entry_of
+from labrys.control.environments.docker.containers.discovery import SERVICE, entry_of
 
 
 def images_of(containers: Iterable[Container]) -> dict[str, str]:
@@ -39,7 +39,7 @@ def _is_helper(container: Container) -> bool:
 def _name(container: Container) -> str:
     # The name of an image that compose builds has that of the project's folder.
     if SERVICE in container.labels:
-        return _service_of(_entry_of(container))
+        return service_of_entry(entry_of(container))
     return str(container.attrs["Config"]["Image"])
 
 

@@ -24,15 +24,15 @@ def run_among(env: object, node: str, argv: Sequence[str], timeout_s: float) -> 
     """
     assert isinstance(env, ContainerNodes), f"{env} has no containers"
     program = _program(env, node)
-    with program._asked("looking into"), ExitStack() as left:
-        helper = env._engine().containers.create(
-            env._containers[node].attrs["Image"],
+    with program.asked("looking into"), ExitStack() as left:
+        helper = env.engine().containers.create(
+            env.containers[node].attrs["Image"],
             [*argv],
             pid_mode=f"container:{program.container.id}",
             network_mode="none",
             cap_add=["SYS_PTRACE"],
             log_config=READABLE,
-            labels=engine.labels(env._run_dir),
+            labels=engine.labels(env.run_dir),
         )
         left.callback(helper.remove, v=True, force=True)
         helper.start()
@@ -51,7 +51,7 @@ def archive_of(env: object, node: str, folder: str, timeout_s: float) -> Iterato
     It is not paused for that: it or its peers might exit over it, and their logs are judged.
     """
     program = _program(env, node)
-    with program._asked("copying the files of"), ExitStack() as left:
+    with program.asked("copying the files of"), ExitStack() as left:
         api: Any = program.container.client.api  # type: ignore[union-attr]  # made by a client
         # Not `get_archive`: its stream cannot be closed before the end, and has no time limit.
         url = api._url("/containers/{0}/archive", program.container.id)
@@ -73,6 +73,6 @@ def is_bind_mounted(env: object, node: str, folder: PurePosixPath) -> bool:
 
 def _program(env: object, node: str) -> Program:
     assert isinstance(env, Programs), f"{env} has no containers"
-    if node not in env._programs:
+    if node not in env.programs:
         raise NoFolderError(f"{node}: its container was never created")
-    return env._programs[node]
+    return env.programs[node]

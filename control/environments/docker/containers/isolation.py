@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import msgspec
 
 from labrys.control.environments.docker.containers import project
-from labrys.control.environments.docker.containers.compose import Model, _project_name
+from labrys.control.environments.docker.containers.compose import Model, project_name
 from labrys.control.environments.docker.containers.copies import Bind, Copies, volume_names
 from labrys.control.errors import UsageError
 
@@ -76,7 +76,7 @@ def isolated(model: Model, folder: Path) -> Isolated:
             f"{SETTING}: {error}; the allowed keys are {', '.join(_Shared.__struct_fields__)}, and "
             "each takes a list"
         ) from error
-    prefix, notes = _project_name(model, folder), list[str]()
+    prefix, notes = project_name(model, folder), list[str]()
     volumes, originals = _volumes(model, prefix, shared, notes)
     networks = _networks(model, prefix, shared, notes)
     own_containers = project.services_by_container(model, folder)

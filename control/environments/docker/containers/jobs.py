@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from labrys.checkers.logs.last_words import SEARCHED_LINES, last_words
 from labrys.control.environments.docker.containers.compose import Model
-from labrys.control.environments.docker.containers.discovery import _entry_of
+from labrys.control.environments.docker.containers.discovery import entry_of
 from labrys.control.errors import ClusterError
 
 if TYPE_CHECKING:
@@ -21,7 +21,7 @@ _POLL_S: Final = 0.1
 _LOOK_EVERY: Final = 10
 """Whether a service listens is asked at one poll in so many."""
 _LOG_LINES: Final = 10
-_COMPLETED: Final = "service_completed_successfully"
+COMPLETED: Final = "service_completed_successfully"
 _LISTENS: Final = "0A"
 _LOOPBACK: Final = ("7F", "00000000000000000000000001000000")
 """How such addresses end in /proc/net/tcp and tcp6. Docker's name server has one."""
@@ -31,7 +31,7 @@ def possible_jobs(model: Model, nodes: Collection[str]) -> list[str]:
     """Return the services besides `nodes` of which the file does not show that they stay."""
     services = model["services"]
     needs = [need for each in services.values() for need in (each.get("depends_on") or {}).items()]
-    awaited = {name for name, how in needs if how.get("condition") == _COMPLETED}
+    awaited = {name for name, how in needs if how.get("condition") == COMPLETED}
     return [
         name
         for name, service in services.items()
@@ -83,7 +83,7 @@ def assert_no_jobs(services: "Sequence[Container]") -> None:
         if was_job:
             raise ClusterError(
                 f"compose: the job {_names([service])} ran during the test; to make the clients "
-                f"wait for it, let a service depend on it with `condition: {_COMPLETED}`"
+                f"wait for it, let a service depend on it with `condition: {COMPLETED}`"
             )
 
 
@@ -105,7 +105,7 @@ def _listens(sockets: str) -> bool:
 
 
 def _names(jobs: "Sequence[Container]") -> str:
-    return ", ".join(sorted({_entry_of(job) for job in jobs}))
+    return ", ".join(sorted({entry_of(job) for job in jobs}))
 
 
 def logged(service: str, container: "Container") -> str:

@@ -11,9 +11,9 @@ from docker.errors import APIError, ContainerError, DockerException
 from docker.models.containers import Container
 
 from labrys.control.environments.docker.containers import jobs
-from labrys.control.environments.docker.containers.compose import _service_of
+from labrys.control.environments.docker.containers.compose import service_of_entry
 from labrys.control.environments.docker.containers.container import Program
-from labrys.control.environments.docker.containers.discovery import _entry_of
+from labrys.control.environments.docker.containers.discovery import entry_of
 from labrys.control.environments.docker.containers.log_options import READABLE
 from labrys.control.errors import ClusterError
 
@@ -34,7 +34,7 @@ class Deaths:
 
     def look_at(self, program: Program, name: str) -> None:
         """Tell of a watched container, if there is something new. Raises nothing."""
-        endings = program._lives.endings(0) if program._lives else None
+        endings = program.lives.endings(0) if program.lives else None
         end = next((each.end for each in endings or () if each.end), None)
         mine = object()  # events arrive in several threads
         if end is not None and self._told.setdefault(program, mine) is mine:
@@ -55,16 +55,16 @@ class Others:
     def watch(self, containers: Iterable[Container]) -> None:
         """Tell from now on if one of them dies. Raises ClusterError if one has failed."""
         for container in containers:
-            name = _entry_of(container)
+            name = entry_of(container)
             try:
                 has_ended = jobs.has_ended(container)
             except ClusterError as error:
                 head, _, log = str(error).partition("\n")
-                hint = f"to test without it, use --without {_service_of(name)}"
+                hint = f"to test without it, use --without {service_of_entry(name)}"
                 raise ClusterError(f"{head}; {hint}\n{log}") from error
             program = self._programs[name] = Program(name, container, was_killed=has_ended)
             if not has_ended:
-                program._watch(partial(self._deaths.look_at, program, name))
+                program.watch(partial(self._deaths.look_at, program, name))
 
     def save_logs(self, into: Path) -> None:
         """Write a folder for each, as for a node. Raises ClusterError."""
@@ -74,7 +74,7 @@ class Others:
     def unwatch(self) -> None:
         """Stop before they are removed."""
         for program in self._programs.values():
-            program._unwatch()
+            program.unwatch()
 
 
 def sockets_of(container: Container, image: str, labels: Mapping[str, str]) -> str:
@@ -103,7 +103,7 @@ def assert_none_failed(containers: Sequence[Container]) -> None:
         if container.status == "exited":
             jobs.has_ended(container)
     for container in containers:
-        name, health = _entry_of(container), container.attrs["State"].get("Health") or {}
+        name, health = entry_of(container), container.attrs["State"].get("Health") or {}
         if health.get("Status") == "unhealthy":
             said = "".join(check["Output"] for check in (health.get("Log") or ())[-1:]).strip()
             raise ClusterError(

@@ -12,8 +12,8 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, Final
 
-from labrys.control.environments.docker.containers.compose import Model, _entries, _project_name
-from labrys.control.environments.docker.containers.discovery import _ENTRY
+from labrys.control.environments.docker.containers.compose import Model, entries_of, project_name
+from labrys.control.environments.docker.containers.discovery import ENTRY
 from labrys.control.environments.docker.containers.log_options import KEEPS_ALL
 
 NAMESPACES: Final = ("network_mode", "pid", "ipc")
@@ -27,8 +27,8 @@ def service_for(entry: str) -> str:
 
 def one_each(model: Model, folder: Path, log_options: Mapping[str, str] = KEEPS_ALL) -> Model:
     """Return the model with one service for each container, and with logs that can be read."""
-    project, given = _project_name(model, folder), model["services"]
-    entries = {name: _entries(name, service) for name, service in given.items()}
+    project, given = project_name(model, folder), model["services"]
+    entries = {name: entries_of(name, service) for name, service in given.items()}
     names, own = _names_by_entry(model, project), services_by_container(model, folder)
     renamed = {f"container:{container}": f"service:{own[container]}" for container in own}
     services = {}
@@ -51,7 +51,7 @@ def one_each(model: Model, folder: Path, log_options: Mapping[str, str] = KEEPS_
 
 def services_by_container(model: Model, folder: Path) -> dict[str, str]:
     """Return the service in `one_each` for each container name of the user's own project."""
-    names = _names_by_entry(model, _project_name(model, folder))
+    names = _names_by_entry(model, project_name(model, folder))
     return {container: service_for(entry) for entry in names for container in names[entry]}
 
 
@@ -59,7 +59,7 @@ def _names_by_entry(model: Model, project: str) -> dict[str, list[str]]:
     return {
         entry: _container_names(project, name, number, service)
         for name, service in model["services"].items()
-        for number, entry in enumerate(_entries(name, service), start=1)
+        for number, entry in enumerate(entries_of(name, service), start=1)
     }
 
 
@@ -87,7 +87,7 @@ def _alone(service: Model, entry: str, image: str) -> dict[str, Any]:
         if ":" in entry and not entry.endswith(":1"):  # the first builds it
             del one["build"]
             one["pull_policy"] = "never"
-    one["labels"] = {**(service.get("labels") or {}), _ENTRY: entry}
+    one["labels"] = {**(service.get("labels") or {}), ENTRY: entry}
     return one
 
 
@@ -110,7 +110,7 @@ def on_free_ports(model: Model, published: Collection[int], say: Callable[[str],
     services = {}
     with ExitStack() as held:
         for name, service in model["services"].items():
-            ports, entry = [], service.get("labels", {}).get(_ENTRY, name)
+            ports, entry = [], service.get("labels", {}).get(ENTRY, name)
             for port in map(_in_full, service.get("ports") or ()):
                 wanted = str(port.get("published") or 0)
                 first, _, last = wanted.partition("-")

@@ -15,9 +15,9 @@ from labrys.control.environments.docker.containers.container import Program, Pro
 from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import (
     Launch,
+    Life,
     Origin,
     Supervisor,
-    _Life,
     assertion_variables,
     excerpt,
 )
@@ -64,12 +64,12 @@ class ContainerSupervisor(Supervisor):
         for reader in self.log_readers.get(node, ()) if signal in (SIGKILL, SIGTERM) else ():
             reader.catch_up(is_starting=False)
 
-    def _stop(self, node: str) -> int | None:
+    def stop(self, node: str) -> int | None:
         was_dead = self.state(node) is State.DEAD
         self.signal(node, SIGTERM)
         return None if was_dead else int(self._programs[node].container.attrs["State"]["ExitCode"])
 
-    def _exit_code(self, node: str) -> int | None:
+    def exit_code(self, node: str) -> int | None:
         container = self._programs[node].container
         container.reload()
         return int(container.attrs["State"]["ExitCode"])
@@ -78,17 +78,17 @@ class ContainerSupervisor(Supervisor):
         return self._env.state(node)
 
     def note_during(self, node: str, what: str, *, goes_on: bool) -> None:
-        if node in self._programs and (lives := self._programs[node]._lives):
+        if node in self._programs and (lives := self._programs[node].lives):
             (lives.during.add if goes_on else lives.during.discard)(what)
 
-    def life(self, node: str) -> _Life:
-        if node in self._programs and (lives := self._programs[node]._lives):
-            return _Life(*lives.current())
-        return _Life(0, None)
+    def life(self, node: str) -> Life:
+        if node in self._programs and (lives := self._programs[node].lives):
+            return Life(*lives.current())
+        return Life(0, None)
 
     def copy_of_output(self, node: str) -> Path | None:
         """Return the folder on this machine to which its output is being copied, if any."""
-        output = self._programs[node]._output if node in self._programs else None
+        output = self._programs[node].output if node in self._programs else None
         return None if output is None else output.file.parent
 
     def log_end(self, node: str) -> int:

@@ -109,12 +109,12 @@ class ContainersEnvironment(Programs, ContainerNodes):
         self._processes: dict[str, str] = {}
         """By node: the container whose processes the sidecar sees, if faults need that."""
         self._environ = environ
-        self._programs: dict[str, Program] = {}
+        self.programs: dict[str, Program] = {}
         self._owners: dict[str, Program] = {}
         """By node: the container whose network it has; mostly its own."""
         self._for_clients: dict[str, str] = {}
         """By node: the network in which clients reach it."""
-        self._client_ports = dict(zip(nodes, cluster.ports, strict=False))
+        self.client_ports = dict(zip(nodes, cluster.ports, strict=False))
         """By node: the port for clients, if it is not that of the system."""
         self._addresses: dict[str, networks.Addresses] = {}
         """By node: what stands for it in iptables rules; see `rule_addresses`."""
@@ -131,7 +131,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
         """Whether the sidecars are there, and follow containers that Docker starts."""
         self._not_followed: dict[str, ClusterError] = {}
         self.supervisor = ContainerSupervisor(
-            Origin.GIVEN, self, self._programs, lambda node, launch: self.start(node)
+            Origin.GIVEN, self, self.programs, lambda node, launch: self.start(node)
         )
 
     @property
@@ -152,19 +152,19 @@ class ContainersEnvironment(Programs, ContainerNodes):
         prefix = f"labrys-{token_hex(4)}"
         try:
             found = self._found(image)
-            owners = discovery._owners(dict(zip(self._cluster.services, found, strict=True)))
+            owners = discovery.owners(dict(zip(self._cluster.services, found, strict=True)))
             since_s = time.time() if self._cluster.model is None else 1
             for node, container, owner in zip(self._nodes, found, owners.values(), strict=True):
-                program = self._programs[node] = Program(node, container, since_s)
+                program = self.programs[node] = Program(node, container, since_s)
                 self._owners[node] = program if owner is container else Program(node, owner)
-                program._watch(partial(self._after_change, node))
-                program._follow()
+                program.watch(partial(self._after_change, node))
+                program.follow()
             self._await_others(image)
             for node in self._nodes:
                 self._await_running(node)
                 self._addresses[node] = self._addresses_now(node)
             self._for_clients = networks.for_clients(
-                self._engine(),
+                self.engine(),
                 {node: owner.container for node, owner in self._owners.items()},
                 may_join=self._cluster.model is not None or is_in_control_container(),
             )
@@ -181,7 +181,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
 
         Raises UnavailableError while it is dead: any other container may get its last address.
         """
-        state = self._programs[node].container.attrs["State"]
+        state = self.programs[node].container.attrs["State"]
         if address := state["Running"] and self._addresses_now(node).get(self._for_clients[node]):
             return str(address)
         why = f"service {self._entry(node)}, exit code {state['ExitCode']}"
@@ -198,7 +198,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
 
     def start(self, node: str) -> None:
         """Start the database, unless it is running or paused; the faults of its network stay."""
-        program = self._programs[node]
+        program = self.programs[node]
         with self._locks[node]:
             if program.state() is State.DEAD:
                 put_assertions_aside(self, node)
@@ -239,7 +239,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
             raise ClusterError(
                 f"some faults may not have reached this node: {self._not_followed[node]}"
             )
-        if node == self._nodes[0] and node in self._containers:
+        if node == self._nodes[0] and node in self.containers:
             self._others.save_logs(into.parent.with_name("services"))
             with self._asked(node, "inspecting the other services"):
                 _jobs.assert_no_jobs(self._undecided)
@@ -250,17 +250,17 @@ class ContainersEnvironment(Programs, ContainerNodes):
         self._unwatch()
         self._others.unwatch()
         try:
-            on_nodes(self._containers, lambda node: restore(self._containers[node]))
+            on_nodes(self.containers, lambda node: restore(self.containers[node]))
         except (DockerException, requests.RequestException) as error:
             raise MachineError(f"docker: clean-up failed, run labrys heal: {error}") from error
         super().destroy()
 
     def _under_test(self) -> list[Container]:
-        return [*super()._under_test(), *(each.container for each in self._programs.values())]
+        return [*super()._under_test(), *(each.container for each in self.programs.values())]
 
     def _found(self, image: str) -> list[Container]:
         """Return the container of each node; start the cluster before if it is not running."""
-        cluster, client = self._cluster, self._engine()
+        cluster, client = self._cluster, self.engine()
         if cluster.model is None or cluster.folder is None:
             self._say(
                 "attach: Antithesis SDK assertions are not checked with --attach; use --compose "
@@ -270,11 +270,11 @@ class ContainersEnvironment(Programs, ContainerNodes):
         self._say(f"compose: starting the cluster in {cluster.folder}")
         plan, labels = (
             isolation.isolated(cluster.model, cluster.folder),
-            engine.labels(self._run_dir),
+            engine.labels(self.run_dir),
         )
         isolation.announce(plan)
         model = isolation.with_copies(
-            client, plan, Copies(client, image, self._run_dir, labels, self._say)
+            client, plan, Copies(client, image, self.run_dir, labels, self._say)
         )
         model = project.one_each(model, cluster.folder, keeping_all_on(client, image, labels))
         model = self._prepared(model, image)
@@ -292,15 +292,15 @@ class ContainersEnvironment(Programs, ContainerNodes):
 
     def _of_project(self) -> dict[str, Container]:
         """Return the containers that compose has made, as a spec names them."""
-        label = [f"{engine.RUN}={self._run_dir}", discovery._ENTRY]
-        made = self._engine().containers.list(all=True, filters={"label": label})
-        return {discovery._entry_of(container): container for container in made}
+        label = [f"{engine.RUN}={self.run_dir}", discovery.ENTRY]
+        made = self.engine().containers.list(all=True, filters={"label": label})
+        return {discovery.entry_of(container): container for container in made}
 
     def _entry(self, node: str) -> str:
         return self._cluster.services[self._nodes.index(node)]
 
     def _introduced(self, node: str) -> str:
-        entry, name = self._entry(node), self._programs[node].container.name
+        entry, name = self._entry(node), self.programs[node].container.name
         return f"{node} is {name}" + ("" if entry in (node, name) else f" ({entry})")
 
     def _await_others(self, image: str) -> None:
@@ -312,15 +312,15 @@ class ContainersEnvironment(Programs, ContainerNodes):
         if model is None:
             return
         others = {entry: each for entry, each in self._of_project().items() if entry not in nodes}
-        names = _jobs.possible_jobs(model, [*map(compose._service_of, nodes)])
-        jobs = [each for entry, each in others.items() if compose._service_of(entry) in names]
-        sockets_of = partial(_others.sockets_of, image=image, labels=engine.labels(self._run_dir))
+        names = _jobs.possible_jobs(model, [*map(compose.service_of_entry, nodes)])
+        jobs = [each for entry, each in others.items() if compose.service_of_entry(entry) in names]
+        sockets_of = partial(_others.sockets_of, image=image, labels=engine.labels(self.run_dir))
         self._undecided = _jobs.await_jobs(jobs, sockets_of, self._say)
         self._others.watch(others.values())
 
     def _await_running(self, node: str) -> None:
         """Wait for a container that Docker starts again, as one does that lacks its peers yet."""
-        program = self._programs[node]
+        program = self.programs[node]
         deadline = time.monotonic() + _RUNS_WITHIN_S
         while _is_down(program):
             if program.state() is State.DEAD or time.monotonic() >= deadline:
@@ -360,9 +360,9 @@ class ContainersEnvironment(Programs, ContainerNodes):
         self._processes[node] = f"container:{keeper.id}"
 
     def _add_sidecar(self, node: str, image: str, name: str) -> None:
-        container, owner = self._programs[node].container, self._owners[node]
+        container, owner = self.programs[node].container, self._owners[node]
         self._joined[node] = _started_at(owner)
-        labels = engine.labels(self._run_dir, node)
+        labels = engine.labels(self.run_dir, node)
         if self._cluster.model is None:
             labels[ATTACHED] = str(container.id)
         else:
@@ -374,12 +374,12 @@ class ContainersEnvironment(Programs, ContainerNodes):
             host |= {"pid_mode": self._processes[node], "cap_add": ["NET_ADMIN", "SYS_PTRACE"]}
         for attempt in range(1, _ATTEMPTS_MAX + 1):
             try:
-                self._containers[node] = self._create(node, image, name, host, labels=labels)
+                self.containers[node] = self._create(node, image, name, host, labels=labels)
                 return
             except APIError:
                 if attempt == _ATTEMPTS_MAX or not self._has_ended_since_joined(node):
                     raise
-                self._engine().api.remove_container(name, v=True, force=True)
+                self.engine().api.remove_container(name, v=True, force=True)
                 self._await_running(node)
 
     def _has_ended_since_joined(self, node: str) -> bool:
@@ -388,7 +388,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
 
     def _after_change(self, node: str) -> None:
         """Follow a container that ended or started, unless labrys did that and has followed."""
-        program = self._programs[node]
+        program = self.programs[node]
         if self._follows:
             self._deaths.look_at(program, f"{self._entry(node)} ({node})")
         try:
@@ -406,7 +406,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
 
     def _keep_up(self, node: str) -> bool:
         """Move the sidecar if the container has another network; return whether it has moved."""
-        program, owner = self._programs[node], self._owners[node]
+        program, owner = self.programs[node], self._owners[node]
         if owner is not program:
             owner.state()
         if _started_at(owner) == self._joined[node]:
@@ -425,7 +425,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
 
         The database is paused meanwhile, or it would reach nodes from which it is separated.
         """
-        program = self._programs[node]
+        program = self.programs[node]
         rules = self.run(node, _OUR_RULES).out
         was_running = program.state() is State.RUNNING
         self.pause(node)
@@ -446,7 +446,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
             process.start(self, node, name, argv, f"{self.home(node)}/{name}.log")
         if self._owners[node] is program:
             with self._asked(node, "restarting the containers that share its network"):
-                for lodger in networks.lodgers_of(self._engine(), program.container):
+                for lodger in networks.lodgers_of(self.engine(), program.container):
                     lodger.restart(timeout=0)
         if was_running:
             self.resume(node)
@@ -460,7 +460,7 @@ class ContainersEnvironment(Programs, ContainerNodes):
                 return
             for peer, addresses in self._addresses.items():
                 if peer != node and {*addresses.values()} & {*moves.values()}:
-                    self._programs[peer].state()  # it may have died unnoticed
+                    self.programs[peer].state()  # it may have died unnoticed
             script = moved_rules(moves)
             on_nodes(self._nodes, lambda one: check(one, "moving", self.run(one, script)))
 

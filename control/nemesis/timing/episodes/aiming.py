@@ -170,9 +170,9 @@ def nodes_of(package: FaultPackage, plan: Mapping[str, Any]) -> Sequence[str]:
 
 def free_events(package: FaultPackage, nodes: Iterable[str]) -> list[str]:
     """Return the events that occur on these nodes, or none if the fault's options name some."""
-    if not isinstance(package, WaitingFault) or package._event_options.at:
+    if not isinstance(package, WaitingFault) or package.event_options.at:
         return []
-    watches, nodes = package._watches.items(), [*nodes]
+    watches, nodes = package.watches.items(), [*nodes]
     return [events.TIME, *(name for name, watch in watches if any(map(watch.occurs_on, nodes)))]
 
 

@@ -134,7 +134,7 @@ class ApplicationRounds(TakingTurns):
     def _has_shown_enough(self) -> bool:
         """Whether the run can be valid without further faults."""
         shown = {each: self._pace.has_shown(each) for each in self._packages.values()}
-        return any(shown.values()) and all(shown[each] or each._is_optional for each in shown)
+        return any(shown.values()) and all(shown[each] or each.is_optional for each in shown)
 
     def _is_over_budget(self) -> bool:
         return self._pace.faults >= _FAULTS_PER_ROUND * (self._timetable.rounds or math.inf)
@@ -293,7 +293,7 @@ class ApplicationRounds(TakingTurns):
         """Return the nodes without a port, if labrys can see the requests that they send."""
         for package in self._packages.values():
             if isinstance(package, EventFault) and isinstance(system := package.system, Stack):
-                roles = system.without_port if events.CALL in package._watches else ()
+                roles = system.without_port if events.CALL in package.watches else ()
                 return [node for node in package.env.nodes if role_of(node) in roles]
         return []
 
@@ -305,7 +305,7 @@ class ApplicationRounds(TakingTurns):
 
     def _last_calls_s(self) -> Mapping[str, float]:
         aimed = (each for each in self._packages.values() if isinstance(each, EventFault))
-        return next((each._last_calls_s() for each in aimed), {})
+        return next((each.last_calls_s() for each in aimed), {})
 
     def _may_fail_over(self, package: FaultPackage) -> bool:
         """Whether the active fault has stopped a minority of a replicated role."""

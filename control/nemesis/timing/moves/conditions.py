@@ -88,7 +88,7 @@ def has_choices(options: Mapping[str, Any] | None) -> bool:
 
 def given_options(package: FaultPackage) -> dict[str, Any]:
     """Return the options of a kind of fault that differ from their defaults."""
-    given, usual = map(msgspec.structs.asdict, (package._options, package.options_type()))
+    given, usual = map(msgspec.structs.asdict, (package.options, package.options_type()))
     return {name: value for name, value in given.items() if value != usual[name]}
 
 

@@ -57,21 +57,21 @@ class Exchanges:
         if (connection := process.sockets.connections.get(link)) is None:
             return
         caller, server = connection.ends[0][0].name, connection.ends[1][0].name
-        request, sent_ns = connection._open_request
+        request, sent_ns = connection.open_request
         is_reply = not link % 2
-        connection._is_answered, was_answered = is_reply, connection._is_answered
-        connection._responses += is_reply and not was_answered
+        connection.is_answered, was_answered = is_reply, connection.is_answered
+        connection.responses += is_reply and not was_answered
         if caller == server or (is_reply and not request):
             return
         if is_reply:
             self.servers.add(server)
-            connection._open_request = b"", 0
+            connection.open_request = b"", 0
         else:
             self.called_ns[caller] = now_ns
             if request and now_ns - sent_ns < _SAME_REQUEST_NS:
                 return
             request = data[:_START_BYTES]
-            connection._open_request = request, now_ns
+            connection.open_request = request, now_ns
         if self.listener is not None:
-            exchange = Exchange(caller, server, connection._port.port, request, is_reply)
+            exchange = Exchange(caller, server, connection.port.port, request, is_reply)
             self.listener(process, connection, exchange)

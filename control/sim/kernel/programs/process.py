@@ -82,7 +82,7 @@ class Machine(Host, Protocol):
     def write_text(self, text: str) -> None:
         """Write a line to the log."""
 
-    def _trace(self, kind: Kind, text: str = "") -> None:
+    def trace(self, kind: Kind, text: str = "") -> None:
         """Tell the tracer of an event, if there is one."""
 
     def has_exited(self, code: int | None = None) -> None:
@@ -113,14 +113,14 @@ class GuestProcess(ABC):
         self.sockets = Sockets(self, machine, machine.network)
         self._machine = machine
         self._world = machine.world
-        self._exchanges = machine.network._exchanges
+        self._exchanges = machine.network.exchanges
         self.life = life
         self._rng = self._own_stream()
         self._events: list[tuple[Any, ...]] = []
         self._is_waiting = False
         """Whether it waits for events; otherwise it starts."""
         self._is_planned = False
-        self._due_ns = self._wakes_ns = NEVER_NS
+        self.due_ns = self._wakes_ns = NEVER_NS
         """Until when it waits, and when the next `_wake` is planned: not later."""
         self._postponed: Callable[[], None] | None = None
         """What happens once the process is no longer held."""
@@ -129,22 +129,22 @@ class GuestProcess(ABC):
         self._methods: dict[str, Callable[..., object]] = {}
         """By the word of a request: what carries it out."""
         self._observer: Observer | None = None
-        self._contacts = 0
+        self.contacts = 0
         """How often it has connected or sent data."""
         self._operating = 0
         """The thread that has last reported an operation on its data."""
         self._at_disk: set[int] = set()
         """The threads that wait for the outcome of an operation of the disk."""
-        self._stalled_flushes: list[Callable[[], None]] | None = None
+        self.stalled_flushes: list[Callable[[], None]] | None = None
         """The ends of flushes that wait for a fault; None: flushes take their usual time."""
         self._traced: TracedFiles | None = None
-        if (tracer := self._world._tracer) is not None:
+        if (tracer := self._world.tracer) is not None:
             self._traced = TracedFiles(tracer, self.name, machine.home, machine._data())
         taken_ns = self._rng.randrange(*START_NS)
         if machine.cpu is not None:
             taken_ns = round(taken_ns / machine.cpu.share)
         self.log(STARTED)
-        machine.files._begin_life(machine._data(), compares=not self._reports_changes)
+        machine.files.begin_life(machine._data(), compares=not self._reports_changes)
         self._pid, self._file = self._spawn(
             {
                 "node": self.name,
@@ -199,14 +199,14 @@ class GuestProcess(ABC):
             self.add_event("watch", int(observer.wants_files), int(observer.wants_calls))
         else:
             self.add_event("watch", 0, 0)
-            flushes, self._stalled_flushes = self._stalled_flushes or [], None
+            flushes, self.stalled_flushes = self.stalled_flushes or [], None
             for flushed in flushes:
                 flushed()
             self.release(Hold.EVENT)
 
     def stall_flushes(self) -> None:
         """Let no flush end as long as it is observed."""
-        self._stalled_flushes = self._stalled_flushes or []
+        self.stalled_flushes = self.stalled_flushes or []
 
     def detain_operation(self) -> Callable[[], None]:
         """Keep only the thread waiting at whose file operation the process is held.
@@ -227,21 +227,21 @@ class GuestProcess(ABC):
             return
         self.is_alive = False
         self._machine.process = None
-        self._machine._trace(Kind.END)
+        self._machine.trace(Kind.END)
         with suppress(ProcessLookupError):
             os.kill(self._pid, signal.SIGKILL)
         with suppress(ConnectionError):
             while os.read(self._file, _READ_BYTES):
                 pass
         os.close(self._file)
-        self._machine.files._end_life()
+        self._machine.files.end_life()
         self._machine.unflushed.writes.clear()
         self.sockets.abandon(has_power=not self._machine.has_no_power)
 
     def _own_stream(self) -> Random:
         return self._world.stream(f"process/{self.name}/{self.life}")
 
-    def _reseed(self) -> None:
+    def follow_seed(self) -> None:
         """Follow the world to its new seed."""
         self._rng = self._own_stream()
 
@@ -257,34 +257,34 @@ class GuestProcess(ABC):
             for each in self._ask_for_threads()
         ]
 
-    def _waits_ns(self) -> list[int]:
+    def waits_ns(self) -> list[int]:
         """Return the time that is left on each of its timers. It gets no turn for that."""
         clock = self._machine.clock
-        return [int((each - clock.now_ns()) / clock.rate) for each in self._deadlines_ns()]
+        return [int((each - clock.now_ns()) / clock.rate) for each in self.deadlines_ns()]
 
-    def _deadlines_ns(self) -> list[int]:
+    def deadlines_ns(self) -> list[int]:
         """Return when its timers are due on the monotonic clock. It gets no turn for that."""
         return [*filter(None, self._ask_for_deadlines())] if self._is_waiting else []
 
-    def _is_busy(self) -> bool:
+    def is_busy(self) -> bool:
         """Whether it starts, computes on a slow CPU, or waits for its disk."""
         return not self._is_waiting or Hold.CPU in self.holds or bool(self._at_disk)
 
-    def _skip(self, length_ns: int) -> None:
+    def skip(self, length_ns: int) -> None:
         """Wake it earlier, because its clock has skipped this much time."""
-        if self._due_ns != NEVER_NS:
-            earlier_ns = self._due_ns - round(length_ns / self._machine.clock.rate)
-            self._due_ns = max(earlier_ns, self._world.now_ns)
+        if self.due_ns != NEVER_NS:
+            earlier_ns = self.due_ns - round(length_ns / self._machine.clock.rate)
+            self.due_ns = max(earlier_ns, self._world.now_ns)
             self._plan_wake()
 
     def _wait_in_words(self, link: int, until_ns: int) -> str:
         """Return the socket of a wait, and its end on the node's clock; 0: it has none."""
         left_s = max(until_ns - self._machine.clock.now_ns(), 0) / 1e9
-        socket = f" on {self.sockets._name(link)}" if link else ""
+        socket = f" on {self.sockets.name_of(link)}" if link else ""
         return socket + (f", for at most {left_s:.3f} s more" if until_ns else "")
 
     def _connections(self) -> list[str]:
-        return self.sockets._in_words()
+        return self.sockets.in_words()
 
     def _unless_held(self, call: Callable[[], None]) -> None:
         if self.holds:
@@ -315,15 +315,15 @@ class GuestProcess(ABC):
 
     def _plan_wake(self) -> None:
         # Most waits end early, by an event: a call that is planned already serves the next one.
-        if self._due_ns < self._wakes_ns:
-            self._wakes_ns = self._due_ns
-            self._world.call_at(self._due_ns, self._wake, self._due_ns)
+        if self.due_ns < self._wakes_ns:
+            self._wakes_ns = self.due_ns
+            self._world.call_at(self.due_ns, self._wake, self.due_ns)
 
     def _wake(self, planned_ns: int) -> None:
         if planned_ns == self._wakes_ns:
             self._wakes_ns = NEVER_NS
-            if self._due_ns <= planned_ns:
-                self._due_ns = NEVER_NS
+            if self.due_ns <= planned_ns:
+                self.due_ns = NEVER_NS
                 self.add_event("tick")
             else:
                 self._plan_wake()
@@ -344,11 +344,11 @@ class GuestProcess(ABC):
         self._carry_out()
         if self._traced is not None:
             self._traced.end_turn()
-        self._due_ns = NEVER_NS
+        self.due_ns = NEVER_NS
         if until_ns >= 0:
             clock = self._machine.clock
             left_ns = int((until_ns - clock.now_ns()) / clock.rate) + 1
-            self._due_ns = self._world.now_ns + max(left_ns, _LEAST_WAIT_NS) + self._late_ns
+            self.due_ns = self._world.now_ns + max(left_ns, _LEAST_WAIT_NS) + self._late_ns
             self._plan_wake()
         self._plan()
 
@@ -370,7 +370,7 @@ class GuestProcess(ABC):
                     continue
             if word in _MESSAGES:
                 self._machine.log_budget.add_message(*args)
-            self._contacts += word in _CONTACTS
+            self.contacts += word in _CONTACTS
             if word == "send" and file_log.awaits_response and self._target(word, *args) == CLIENTS:
                 file_log.responded()
             if self._traced is not None and word in _SENDS:
@@ -451,7 +451,7 @@ class GuestProcess(ABC):
 
     def _on_follows_clock(self) -> None:
         """It waits for times of day, so it needs a turn when the wall clock jumps."""
-        self._machine.clock._watch(lambda: self.add_event("clock"))
+        self._machine.clock.watch(lambda: self.add_event("clock"))
 
     def _on_passed(self, place: int, words: str) -> None:
         if self._observer is not None:
@@ -466,26 +466,26 @@ class GuestProcess(ABC):
     # ---- the disk -----------------------------------------------------------------------------
 
     def _on_change(self, inode: int, size: int, at: int, written: int, old: bytes) -> None:
-        self._machine.files._change(inode, size, at, written, old)
+        self._machine.files.change(inode, size, at, written, old)
         self._on_file_room(inode, "write" if written else "resize", size, at, at + written)
 
     def _on_file_room(self, inode: int, what: str, size: int, low: int, high: int) -> None:
         """Note a change of the room of a data file that had this size; see `Room`."""
-        room = self._machine.files._rooms[inode]
+        room = self._machine.files.rooms[inode]
         match what:
             case "write":
                 room.write(size, low, high)
                 if low > size:
-                    self._machine.files._note_jump(inode, size, low, high - low)
+                    self._machine.files.note_jump(inode, size, low, high - low)
             case "resize":
                 room.resize(size, high)
-                self._machine.files._note_jump(inode, size, high, 0)
+                self._machine.files.note_jump(inode, size, high, 0)
             case "reserve":
                 if room.missing_bytes(size, low, high):
-                    self._machine.files._note_blocks(inode)
+                    self._machine.files.note_blocks(inode)
                 room.reserve(low, high)
             case _:
-                self._machine.files._note_blocks(inode)
+                self._machine.files.note_blocks(inode)
                 room.punch(size, low, high)
 
     def _on_wrote(self, inode: int, path: bytes) -> None:
@@ -521,7 +521,7 @@ class GuestProcess(ABC):
         """
         files, condition = self._machine.files, self._machine.condition
         operation, part = OPERATIONS[letter], (low, high) if low < high else None
-        last = files._begin_flush(inode, part) if operation == FLUSH else files._last
+        last = files.begin_flush(inode, part) if operation == FLUSH else files.last
         last_write = self._machine.unflushed.number
         traced = self._traced if operation == FLUSH else None
         if traced is not None:
@@ -535,12 +535,12 @@ class GuestProcess(ABC):
             self.add_event("operated", thread, answer)
 
         def flushed() -> None:
-            if self._stalled_flushes is not None:
-                self._stalled_flushes.append(flushed)
+            if self.stalled_flushes is not None:
+                self.stalled_flushes.append(flushed)
             elif self.is_alive:
-                files._end_flush(inode, last, part=part, is_data_only=letter == "D")
+                files.end_flush(inode, last, part=part, is_data_only=letter == "D")
                 self._machine._file_log.flushed(inode, has_failed=files.ignores_flushes)
-                if part is None or files.ignores_flushes or not files._is_dirty(inode):
+                if part is None or files.ignores_flushes or not files.is_dirty(inode):
                     self._machine.unflushed.flushed(inode, last_write)
                 if traced is not None:
                     traced.flush(inode, "ends")
@@ -560,19 +560,19 @@ class GuestProcess(ABC):
             if not self.is_alive:
                 return
             try:
-                if operation == FLUSH and files._is_dirty(inode):
+                if operation == FLUSH and files.is_dirty(inode):
                     condition.meet_flush_of(inode)
                 if letter == "W":
-                    finish(condition._admit_write(files._rooms[inode], size, low, high))
+                    finish(condition.admit_write(files.rooms[inode], size, low, high))
                 elif letter == "A":
-                    finish(condition._admit_reservation(files._rooms[inode], size, low, high))
+                    finish(condition.admit_reservation(files.rooms[inode], size, low, high))
                 else:
                     finish(condition.admit(operation, 0))
             except Crash:
                 pass  # nobody waits for the outcome
             except OSError as error:
                 if operation == FLUSH and error.errno == EIO:
-                    files._end_flush(inode, last, fails=True, part=part)
+                    files.end_flush(inode, last, fails=True, part=part)
                     self._machine._file_log.flushed(inode, has_failed=True)
                 finish(-(error.errno or EIO))
 

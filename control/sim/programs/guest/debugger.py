@@ -8,8 +8,8 @@ from typing import Any
 
 from labrys.control.sim.programs.guest import kernel
 from labrys.control.sim.programs.guest import stacks as _stacks
-from labrys.control.sim.programs.guest.disk import _State
-from labrys.control.sim.programs.guest.stalls import _is_own
+from labrys.control.sim.programs.guest.disk import State
+from labrys.control.sim.programs.guest.stalls import is_own
 
 
 class _Terminal:
@@ -34,7 +34,7 @@ def _places() -> Iterator[tuple[str, FrameType]]:
     threads = [(_stacks.name_of(each.ident), frames) for each, frames in _stacks.stacks()]
     for name, frames in (*threads, *((name, frames) for name, _, frames in _stacks.tasks())):
         frames = [*filter(_stacks.is_of_program, frames)]
-        own = [each for each in frames if _is_own(each.f_code.co_filename, _State.home)]
+        own = [each for each in frames if is_own(each.f_code.co_filename, State.home)]
         if frames:
             yield name, (own or frames)[0]
 
@@ -80,7 +80,7 @@ def stop_at_first_line() -> None:
 
     def look(frame: FrameType, *_: object) -> Any:
         is_main = frame.f_globals.get("__name__") == "__main__"
-        if not is_main and not _is_own(frame.f_code.co_filename, _State.home):
+        if not is_main and not is_own(frame.f_code.co_filename, State.home):
             return None
         debugger.botframe = frame
         sys.settrace(debugger.trace_dispatch)

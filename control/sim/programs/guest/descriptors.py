@@ -16,16 +16,16 @@ from typing import Any, Final
 from labrys.control.sim.programs.guest import transfer
 from labrys.control.sim.programs.guest.endpoints import fail, files, inheritable
 from labrys.control.sim.programs.guest.escapes import refuse
-from labrys.control.sim.programs.guest.sockets import _twins, close_file
+from labrys.control.sim.programs.guest.sockets import close_file, twins
 
 _TAKE_OBJECTS: Final = frozenset({"fcntl", "ioctl", "fsync"})
 """Functions for which an object with `fileno` is a file too."""
 
 
 def _pipe(flags: int = os.O_CLOEXEC) -> tuple[int, int]:
-    reader, writer = _twins()
-    reader._pipe, writer._pipe = os.O_RDONLY, os.O_WRONLY
-    reader._is_blocking = writer._is_blocking = not flags & os.O_NONBLOCK
+    reader, writer = twins()
+    reader.pipe, writer.pipe = os.O_RDONLY, os.O_WRONLY
+    reader.is_blocking = writer.is_blocking = not flags & os.O_NONBLOCK
     ends = reader.add_file(), writer.add_file()
     if not flags & os.O_CLOEXEC:
         inheritable.update(ends)
@@ -116,12 +116,12 @@ def _named(
 
 
 def _describe(file: int) -> os.stat_result:
-    kind = stat.S_IFSOCK if files[file]._pipe is None else stat.S_IFIFO
+    kind = stat.S_IFSOCK if files[file].pipe is None else stat.S_IFIFO
     return os.stat_result((kind | 0o600, *[0] * 9))
 
 
 def _set_blocking(file: int, flag: bool) -> None:
-    files[file]._is_blocking = bool(flag)
+    files[file].is_blocking = bool(flag)
 
 
 def _set_inheritable(file: int, flag: bool) -> None:
@@ -133,8 +133,8 @@ def _control(file: int, what: int, value: int = 0) -> int:
     if what == fcntl.F_SETFL:
         _set_blocking(file, not value & os.O_NONBLOCK)
     elif what == fcntl.F_GETFL:
-        access = os.O_RDWR if end._pipe is None else end._pipe
-        return access | (0 if end._is_blocking else os.O_NONBLOCK)
+        access = os.O_RDWR if end.pipe is None else end.pipe
+        return access | (0 if end.is_blocking else os.O_NONBLOCK)
     elif what == fcntl.F_SETFD:
         _set_inheritable(file, not value & fcntl.FD_CLOEXEC)
     elif what == fcntl.F_GETFD:
@@ -198,7 +198,7 @@ def install() -> None:
     os.sendfile = _Either(os.sendfile, _send_file)
     builtins.open = io.open = _Either(open, _open)  # os.fdopen uses it
     os.set_blocking = _Either(os.set_blocking, _set_blocking)
-    os.get_blocking = _Either(os.get_blocking, lambda file: files[file]._is_blocking)
+    os.get_blocking = _Either(os.get_blocking, lambda file: files[file].is_blocking)
     os.set_inheritable = _Either(os.set_inheritable, _set_inheritable)
     os.get_inheritable = _Either(os.get_inheritable, lambda file: file in inheritable)
     fcntl.fcntl = _Either(fcntl.fcntl, _control)

@@ -30,7 +30,7 @@ _NAMINGS: Final = {
 _fstat, _readlink = os.fstat, os.readlink  # `system_calls` replaces them
 
 
-class _State:
+class State:
     home = ""
     is_node = False
     has_failed = False
@@ -66,7 +66,7 @@ class _LetsOthersRun:
 def _operate(letter: bytes, file: int, more: int, low: int, high: int) -> int:
     """Return the answer of labrys; see `OwnProcess._on_disk`."""
     if letter == b"T":
-        if _State.is_node:
+        if State.is_node:
             escapes.prefer_native("writes outside its home and its TMPDIR")
         return 0
     if letter in _ROOM:
@@ -76,16 +76,16 @@ def _operate(letter: bytes, file: int, more: int, low: int, high: int) -> int:
         inode = _fstat(file).st_ino
         kernel.requests.append(("file_room", inode, "write", more, low, high))
         kernel.requests.append(("wrote", inode, _path(file)))
-        if not _State.has_failed:
+        if not State.has_failed:
             return 0
-    elif _State.is_watched and (operation := _operation(letter, file, more, grows=high > more)):
+    elif State.is_watched and (operation := _operation(letter, file, more, grows=high > more)):
         _ask("operation", *operation)
-    if letter in b"RWNOAZ" and not _State.is_faulty:
+    if letter in b"RWNOAZ" and not State.is_faulty:
         return high - low  # a sound disk admits all of it
     answer = _ask("disk", letter.decode(), file, more, low, high)
     if letter in b"FDS" and threads.get_ident() not in _in_os and threads.others_are_due():
         escapes.prefer_native("flushes in C code while another thread could run")
-    _State.has_failed |= letter in b"FD" and answer < 0
+    State.has_failed |= letter in b"FD" and answer < 0
     return answer
 
 
@@ -97,7 +97,7 @@ def _operation(letter: bytes, file: int, more: int, *, grows: bool) -> tuple[str
         return ("truncate", _path(file)) if letter == b"A" and grows else None
     if letter == b"W" or (letter in b"FD" and more):
         return _VERBS[letter], _path(file)
-    (verb, path, truncates), _State.naming = _State.naming or ("change", b"a name", False), None
+    (verb, path, truncates), State.naming = State.naming or ("change", b"a name", False), None
     if letter == b"N":
         return verb, path
     return ("truncate", path) if letter == b"O" and truncates else None
@@ -108,27 +108,27 @@ def _path(file: int) -> bytes:
 
 
 def _audit(event: str, args: tuple[Any, ...]) -> None:
-    if _State.is_watched and event in _NAMINGS and not isinstance(args[0], int):
+    if State.is_watched and event in _NAMINGS and not isinstance(args[0], int):
         flags = args[2] if event == "open" else os.O_CREAT
         path = os.path.abspath(os.fsencode(args[0]))
         is_change = flags & (os.O_CREAT | os.O_TRUNC) and path.startswith(facts.data)
-        _State.naming = (_NAMINGS[event], path, bool(flags & os.O_TRUNC)) if is_change else None
+        State.naming = (_NAMINGS[event], path, bool(flags & os.O_TRUNC)) if is_change else None
 
 
 def _watch(files: int, calls: int) -> None:
-    if not _State.was_watched:
+    if not State.was_watched:
         sys.addaudithook(_audit)  # it cannot be removed, so only a watched process gets it
-    _State.is_watched, _State.was_watched, _State.naming = bool(files), True, None
-    facts.asks = _State.is_faulty or _State.is_watched
+    State.is_watched, State.was_watched, State.naming = bool(files), True, None
+    facts.asks = State.is_faulty or State.is_watched
     if calls:
-        stalls.watch(_State.home, lambda place: _ask("stalled", place, lets_others_run=True))
+        stalls.watch(State.home, lambda place: _ask("stalled", place, lets_others_run=True))
     else:
         stalls.unwatch()
 
 
 def _spoil(is_faulty: int) -> None:
-    _State.is_faulty = bool(is_faulty)
-    facts.asks = _State.is_faulty or _State.is_watched
+    State.is_faulty = bool(is_faulty)
+    facts.asks = State.is_faulty or State.is_watched
 
 
 def _ask(word: str, *args: Any, lets_others_run: bool = False) -> int:
@@ -136,12 +136,12 @@ def _ask(word: str, *args: Any, lets_others_run: bool = False) -> int:
     thread = threads.get_ident()
     kernel.requests.append((word, thread, *args))
     if lets_others_run or thread in _in_os:
-        threads._hand_over()  # a flush does not cover what other threads write next
+        threads.hand_over()  # a flush does not cover what other threads write next
         if thread not in _answers:
             _waits[thread] = threads.Wait()
             threads.pause(_waits[thread])
     while thread not in _answers:
-        threads._handle(kernel.exchange(-1))
+        threads.handle(kernel.exchange(-1))
     return _answers.pop(thread)
 
 
@@ -159,8 +159,8 @@ def begin(wish: dict[str, Any]) -> None:
     _spoil(wish["asks"])
     facts.data = wish["data"].encode()
     facts.tells = bool(wish["data"])
-    _State.home, _State.has_failed = wish["home"], wish["tells"]
-    _State.is_node = wish["is_node"]
+    State.home, State.has_failed = wish["home"], wish["tells"]
+    State.is_node = wish["is_node"]
 
 
 def install() -> None:

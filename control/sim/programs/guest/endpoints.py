@@ -18,7 +18,7 @@ _FIRST_FILE: Final = 1000
 """Simulated files have larger numbers than real ones."""
 _FREE_PORTS: Final = range(40_001, 61_000)
 _PIPE_BYTES: Final = 64 << 10
-_ATOMIC_BYTES: Final = 4096
+ATOMIC_BYTES: Final = 4096
 """A write to a pipe up to this size is never partial."""
 
 files: dict[int, "Endpoint"] = {}
@@ -27,7 +27,7 @@ inheritable: set[int] = set()
 """Those without FD_CLOEXEC."""
 _by_link: dict[int, "Endpoint"] = {}
 """The endpoints that labrys knows, by the number of the connection in this process."""
-_bound: dict[int, list["Endpoint"]] = {}
+bound: dict[int, list["Endpoint"]] = {}
 """By port: who has bound it."""
 _links = 0
 _ports = 0
@@ -58,30 +58,30 @@ class Endpoint:
         self.waits: list[Wait] = []
         self.polls: dict[tuple[Epoll, int], None] = {}
         """Who wants to know when it changes, and by which number it knows it."""
-        self._family: int = AF_INET
-        self._pipe: int | None = None
+        self.family: int = AF_INET
+        self.pipe: int | None = None
         """For the end of a pipe: O_RDONLY or O_WRONLY."""
-        self._caller = self.local
+        self.caller = self.local
         """Who has connected to it; unlike `peer` it outlasts a reset."""
-        self._is_blocking = True
-        self._is_in_progress = False
+        self.is_blocking = True
+        self.is_in_progress = False
         """Whether the next `connect` tells the outcome of the one before."""
-        self._is_shut = False
+        self.is_shut = False
         """Whether nothing more can be written."""
         self._send_bytes = self._receive_bytes = _options.BUFFER_BYTES
         """The sizes of its buffers."""
         self._unread_bytes = 0
         """Of what it has written, less what its peer's buffer holds more than is usual."""
-        self._datagram_bytes = 0
+        self.datagram_bytes = 0
         """The size of the datagrams in its inbox."""
         self._untold_bytes = 0
         """What it has read since it last made room."""
 
-    def _take_linux_buffers(self) -> None:
+    def take_linux_buffers(self) -> None:
         """Give it the buffers of a socket that is not for TCP."""
         for key in (_options.SEND_BUFFER, _options.RECEIVE_BUFFER):
             self.options[key] = _options.LINUX_BUFFER_BYTES
-        self._apply_options()
+        self.apply_options()
 
     def connect_to_labrys(self) -> int:
         """Return the number by which labrys will know it."""
@@ -120,16 +120,16 @@ class Endpoint:
     def events(self) -> int:
         """Return what `epoll` would report."""
         found = EPOLLIN if self.inbox else 0
-        if self._pipe == os.O_RDONLY:
+        if self.pipe == os.O_RDONLY:
             return found | (EPOLLHUP if self.is_at_end else 0)
-        if self._pipe == os.O_WRONLY:
-            return (EPOLLOUT if self._room() >= _ATOMIC_BYTES else 0) | EPOLLERR * self._is_shut
+        if self.pipe == os.O_WRONLY:
+            return (EPOLLOUT if self.room() >= ATOMIC_BYTES else 0) | EPOLLERR * self.is_shut
         if self.state in ("listening", "connecting"):
             return found
-        if self._is_shut or self._room() > 0:
+        if self.is_shut or self.room() > 0:
             found |= EPOLLOUT
         if self.is_at_end:
-            found |= EPOLLIN | EPOLLRDHUP | EPOLLHUP * self._is_shut
+            found |= EPOLLIN | EPOLLRDHUP | EPOLLHUP * self.is_shut
         if self.state == "new" and not self.takes_datagrams:
             found |= EPOLLHUP
         return found | (EPOLLERR if self.error else 0)
@@ -142,23 +142,23 @@ class Endpoint:
 
     def close(self) -> None:
         """Close it, after its last file."""
-        if self in _bound.get(self.local[1], ()):
-            _bound[self.local[1]].remove(self)
-            if not _bound[self.local[1]]:
-                del _bound[self.local[1]]
+        if self in bound.get(self.local[1], ()):
+            bound[self.local[1]].remove(self)
+            if not bound[self.local[1]]:
+                del bound[self.local[1]]
         if self.twin is not None:
-            if self.inbox and self._pipe is None:
+            if self.inbox and self.pipe is None:
                 self.twin.error = errno.ECONNRESET
-            self.twin.is_at_end = self.twin._is_shut = True
+            self.twin.is_at_end = self.twin.is_shut = True
             self.twin.changed()
-        self._hang_up()
+        self.hang_up()
         self.state = "closed"
 
-    def _hang_up(self, *, resets: bool = False) -> None:
+    def hang_up(self, *, resets: bool = False) -> None:
         """Let labrys forget it. Data or connections that nobody has taken cause a reset."""
         if self.state == "listening":
             while self.inbox:
-                self.inbox.popleft()._hang_up(resets=True)
+                self.inbox.popleft().hang_up(resets=True)
         if self.link is not None:
             resets = resets or bool(self.inbox) or _options.resets_at_close(self.options)
             is_reset = resets and self.state == "open"
@@ -166,17 +166,17 @@ class Endpoint:
             _by_link.pop(self.link, None)
             self.link = None
 
-    def _takes_writes(self) -> bool:
-        return self.state == "open" and not self._is_shut
+    def takes_writes(self) -> bool:
+        return self.state == "open" and not self.is_shut
 
-    def _room(self) -> int:
+    def room(self) -> int:
         if self.twin is None:
             return self._send_bytes + _options.BUFFER_BYTES - self._unread_bytes
-        return (self._send_bytes if self._pipe is None else _PIPE_BYTES) - self._unread_bytes
+        return (self._send_bytes if self.pipe is None else _PIPE_BYTES) - self._unread_bytes
 
-    def _put(self, data: memoryview) -> int:
+    def put(self, data: memoryview) -> int:
         """Send as much as there is room for; return how much."""
-        part = bytes(data[: max(self._room(), 0)])
+        part = bytes(data[: max(self.room(), 0)])
         self._unread_bytes += len(part)
         if part and self.twin is None:
             kernel.requests.append(("send", self.link, part))
@@ -185,7 +185,7 @@ class Endpoint:
             self.twin.changed()
         return len(part)
 
-    def _take(self, size: int) -> bytes:
+    def take(self, size: int) -> bytes:
         """Remove at most so many bytes from the inbox, and make room for the sender."""
         data: bytes = self.inbox.popleft()
         while self.inbox and len(data) < size:
@@ -205,12 +205,12 @@ class Endpoint:
         self._untold_bytes = 0
 
     def _make_room(self, size: int) -> None:
-        was_full = self._room() < _ATOMIC_BYTES
+        was_full = self.room() < ATOMIC_BYTES
         self._unread_bytes -= size
         if was_full:
             self.changed()
 
-    def _apply_options(self) -> None:
+    def apply_options(self) -> None:
         """Let its options have their effect, after they have changed or it has connected."""
         options, is_linked = self.options, self.state == "open" and self.twin is None
         if is_linked and not _options.OF_TIMEOUTS.isdisjoint(options):
@@ -231,7 +231,7 @@ def free_port() -> int:
     for _ in _FREE_PORTS:
         port = _FREE_PORTS[_ports % len(_FREE_PORTS)]
         _ports += 1
-        if port not in _bound:
+        if port not in bound:
             return port
     fail(errno.EADDRINUSE)
 
@@ -250,7 +250,7 @@ def _has_connected(link: int, error: int) -> None:
     elif link in _by_link:
         end = _by_link[link]
         end.state = "open"
-        end._apply_options()
+        end.apply_options()
         end.changed()
 
 
@@ -261,8 +261,8 @@ def _has_accepted(listener: int, link: int, host: str, peer: tuple[str, int]) ->
     end = _by_link[listener]
     made, peer = Endpoint(), _exact(peer, takes_datagrams=False)
     made.state, made.link, made.peer, made.local = "open", link, peer, (host, end.local[1])
-    made._family, made._caller, made.options = end._family, peer, dict(end.options)
-    made._apply_options()
+    made.family, made.caller, made.options = end.family, peer, dict(end.options)
+    made.apply_options()
     _by_link[link] = made
     end.inbox.append(made)
     end.changed()
@@ -274,16 +274,16 @@ def _has_received(link: int, data: Any) -> None:
         return
     if end.takes_datagrams:
         data = data[0], _exact(data[1], takes_datagrams=True)
-        if end.peer not in (None, data[1]) or end._datagram_bytes > end._receive_bytes:
+        if end.peer not in (None, data[1]) or end.datagram_bytes > end._receive_bytes:
             return
-        end._datagram_bytes += len(data[0])
+        end.datagram_bytes += len(data[0])
     end.inbox.append(data)
     end.changed()
 
 
 def _exact(sender: tuple[str, int], *, takes_datagrams: bool) -> tuple[str, int]:
     """Return the address to which a sender is bound: labrys tells all of 127/8 as 127.0.0.1."""
-    for end in _bound.get(sender[1], ()) if sender[0] == "127.0.0.1" else ():
+    for end in bound.get(sender[1], ()) if sender[0] == "127.0.0.1" else ():
         if end.takes_datagrams == takes_datagrams and end.local[0].startswith("127."):
             return end.local
     return sender
@@ -307,7 +307,7 @@ def _has_broken(link: int, error: int) -> None:
     end.error = errno.EPIPE if end.is_at_end and error == errno.ECONNRESET else error
     if not end.takes_datagrams:
         end.state, end.peer = "closed", None
-        end.is_at_end = end._is_shut = True
+        end.is_at_end = end.is_shut = True
     end.changed()
 
 

@@ -55,7 +55,7 @@ def refuse(what: str) -> Callable[..., Any]:
     """
 
     def refused(*_args: object, **_more: object) -> None:
-        frames = list(_frames(sys._getframe(1)))
+        frames = list(frames_from(sys._getframe(1)))
         is_curious = any(frame.f_globals.get("__name__") in _CURIOUS for frame in frames)
         if facts.kernel < 0 or is_curious:
             raise OSError(errno.ENOSYS, f"{what}: not supported in a simulation")
@@ -68,14 +68,14 @@ def prefer_native(what: str) -> None:
     """Like `refuse`, but without the native kernel labrys lets the program continue."""
     if what not in _said:
         _said.add(what)
-        kernel.requests.append(("escape", what, _lines(_frames(sys._getframe(1)))))
+        kernel.requests.append(("escape", what, _lines(frames_from(sys._getframe(1)))))
 
 
 def _lines(frames: Iterable[FrameType]) -> list[tuple[str, int]]:
     return [(frame.f_code.co_filename, frame.f_lineno) for frame in frames]
 
 
-def _frames(frame: FrameType | None) -> Iterator[FrameType]:
+def frames_from(frame: FrameType | None) -> Iterator[FrameType]:
     """Yield all calls, the innermost first."""
     while frame is not None:
         yield frame

@@ -41,7 +41,7 @@ def live(wish: dict[str, Any]) -> NoReturn:
     if "random" in sys.modules:
         sys.modules["random"].seed()
     if wish["data"]:  # A fault may be waiting for the program's first file operations.
-        threads._handle(kernel.exchange(-1))
+        threads.handle(kernel.exchange(-1))
     if "debug" in wish:
         debugger.stop_at_first_line()
     threads.run(lambda: _run(wish["argv"]))

@@ -13,7 +13,7 @@ from labrys.control.sim.programs.guest.addresses import (
     is_loopback,
 )
 from labrys.control.sim.programs.guest.clock import facts
-from labrys.control.sim.programs.guest.endpoints import Endpoint, _bound, fail, free_port
+from labrys.control.sim.programs.guest.endpoints import Endpoint, bound, fail, free_port
 
 _NO_THREAD: Final = 0
 
@@ -29,7 +29,7 @@ def bind(end: Endpoint, host: str, port: int) -> None:
     port = port or free_port()
     _check_free(end, host, port)
     end.local = host, port
-    _bound.setdefault(port, []).append(end)
+    bound.setdefault(port, []).append(end)
     if end.takes_datagrams:
         kernel.requests.append(("take", end.connect_to_labrys(), port, _reached_at(end, host)))
 
@@ -62,7 +62,7 @@ def _check_no_connection_has(end: Endpoint, host: str, port: int) -> None:
             if event[:2] == ("operated", _NO_THREAD):
                 error = -event[2]
             else:
-                threads._handle([event])
+                threads.handle([event])
     if error:
         fail(error)
 
@@ -72,7 +72,7 @@ def _reached_at(end: Endpoint, host: str) -> str:
 
 
 def _check_free(end: Endpoint, host: str, port: int) -> None:
-    for other in _bound.get(port, ()):
+    for other in bound.get(port, ()):
         if other is end or other.takes_datagrams != end.takes_datagrams:
             continue
         both = {key for key, value in end.options.items() if value and other.options.get(key)}

@@ -60,19 +60,19 @@ class Socket:
                 )()
             end = Endpoint(takes_datagrams=kind == real.SOCK_DGRAM)
             if end.takes_datagrams:
-                end._take_linux_buffers()
-            end._family, fileno = family, end.add_file()
+                end.take_linux_buffers()
+            end.family, fileno = family, end.add_file()
         elif fileno not in files:
             refuse("creates a socket from a real file descriptor")()
-        elif files[fileno]._pipe is not None:
+        elif files[fileno].pipe is not None:
             fail(errno.ENOTSOCK)
         self._file = fileno
-        self._family = self._end._family
+        self._family = self._end.family
         self._type = real.SOCK_DGRAM if self._end.takes_datagrams else real.SOCK_STREAM
         self.proto = max(proto, 0)
         self._timeout = 0.0 if type & real.SOCK_NONBLOCK else _default_timeout
         if self._timeout is not None:
-            self._end._is_blocking = False
+            self._end.is_blocking = False
 
     @property
     def _end(self) -> Endpoint:
@@ -99,7 +99,7 @@ class Socket:
         if timeout is not None and timeout < 0:
             raise ValueError("Timeout value out of range")
         self._timeout = None if timeout is None else float(timeout)
-        self._end._is_blocking = timeout is None
+        self._end.is_blocking = timeout is None
 
     def gettimeout(self) -> float | None:
         return self._timeout
@@ -118,7 +118,7 @@ class Socket:
         if (key == _options.ONLY_6 and end.local[1]) or not _options.put(end.options, key, value):
             fail(errno.EINVAL)
         if key in _options.OF_TIMEOUTS or key in (_options.SEND_BUFFER, _options.RECEIVE_BUFFER):
-            end._apply_options()
+            end.apply_options()
 
     def getsockopt(self, level: int, option: int, size: int | None = None) -> int | bytes:
         end = self._end
@@ -180,7 +180,7 @@ class Socket:
             fail(errno.EINVAL)
         made: Endpoint = end.inbox.popleft()
         kernel.requests.append(("accept", end.link))
-        return made.add_file(), shown(made._caller, self._family)
+        return made.add_file(), shown(made.caller, self._family)
 
     def connect(self, address: Address) -> None:
         error = self._connect(address)
@@ -210,22 +210,22 @@ class Socket:
                 ports.bind(end, EVERYWHERE, 0)
             end.local, end.peer = (here, end.local[1]), (target, port)
             return 0
-        if end.state == "open" and end._is_in_progress:
-            end._is_in_progress = False
+        if end.state == "open" and end.is_in_progress:
+            end.is_in_progress = False
             return 0
         if end.state in ("open", "listening", "connecting"):
             return errno.EALREADY if end.state == "connecting" else errno.EISCONN
         if not end.error:
-            end._hang_up()
+            end.hang_up()
             end.local, end.peer = (here, end.local[1] or free_port()), (target, port)
-            end.state, end.is_at_end, end._is_shut = "connecting", False, False
+            end.state, end.is_at_end, end.is_shut = "connecting", False, False
             kernel.requests.append(("connect", end.connect_to_labrys(), *end.peer, end.local[1]))
         try:
             transfer.wait(
                 end, lambda: end.state != "connecting", self._timeout, _options.SEND_TIMEOUT
             )
         except BlockingIOError:
-            end._is_in_progress = True
+            end.is_in_progress = True
             return errno.EINPROGRESS
         error, end.error = end.error, 0
         return error
@@ -237,19 +237,19 @@ class Socket:
         reads, writes = how != real.SHUT_WR, how != real.SHUT_RD
         if end.state == "listening":
             if reads:
-                end._hang_up()
+                end.hang_up()
                 end.state = "new"
                 end.changed()
             return
         if end.state == "open" or end.takes_datagrams:
             if end.twin is not None:
                 end.twin.is_at_end |= writes
-                end.twin._is_shut |= reads
+                end.twin.is_shut |= reads
                 end.twin.changed()
-            elif writes and not end._is_shut:
+            elif writes and not end.is_shut:
                 kernel.requests.append(("end", end.link))
             end.is_at_end |= reads
-            end._is_shut |= writes
+            end.is_shut |= writes
             end.changed()
         if end.peer is None or end.state == "connecting":
             fail(errno.ENOTCONN)
@@ -333,16 +333,16 @@ def socketpair(*kind: int) -> tuple[Socket, Socket]:
     type = kind[1] if kind[1:] else real.SOCK_STREAM
     if type & ~_FLAGS != real.SOCK_STREAM:
         refuse("opens a datagram socket pair")()
-    one, other = (Socket(type=type, fileno=end.add_file()) for end in _twins())
+    one, other = (Socket(type=type, fileno=end.add_file()) for end in twins())
     return one, other
 
 
-def _twins() -> tuple[Endpoint, Endpoint]:
+def twins() -> tuple[Endpoint, Endpoint]:
     """Return two endpoints that are connected within this process."""
     one, other = Endpoint(), Endpoint()
     for mine, its in ((one, other), (other, one)):
-        mine.twin, mine.state, mine.peer, mine._family = its, "open", its.local, real.AF_UNIX
-        mine._take_linux_buffers()
+        mine.twin, mine.state, mine.peer, mine.family = its, "open", its.local, real.AF_UNIX
+        mine.take_linux_buffers()
     return one, other
 
 

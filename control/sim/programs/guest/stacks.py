@@ -10,7 +10,7 @@ import greenlet
 
 from labrys.control.sim.programs.guest import kernel, threads
 from labrys.control.sim.programs.guest.endpoints import files
-from labrys.control.sim.programs.guest.escapes import _frames
+from labrys.control.sim.programs.guest.escapes import frames_from
 from labrys.control.sim.programs.guest.sockets import Socket
 
 _GUEST: Final = __file__.rpartition("/")[0]
@@ -28,10 +28,10 @@ Told = tuple[str, str, int, int, list[tuple[str, str, int]]]
 
 def stacks() -> Iterator[tuple[Any, list[FrameType]]]:
     """Yield each thread with its frames, the innermost first."""
-    found = (each for each in gc.get_objects() if type(each) is threads._Thread and not each.dead)
+    found = (each for each in gc.get_objects() if type(each) is threads.Thread and not each.dead)
     for thread in sorted(found, key=lambda each: each.ident):
         is_current = thread is greenlet.getcurrent()
-        yield thread, list(_frames(sys._getframe(1) if is_current else thread.gr_frame))
+        yield thread, list(frames_from(sys._getframe(1) if is_current else thread.gr_frame))
 
 
 def is_of_program(frame: FrameType) -> bool:
@@ -55,15 +55,15 @@ def _thread(thread: Any, frames: list[FrameType]) -> Told:
     own = [frame for frame in frames if is_of_program(frame)]
     called = frames[frames.index(own[0]) - 1] if own else None
     doing, link, until_ns = "is ready to run", 0, 0
-    if called is not None and thread not in threads._ready:
+    if called is not None and thread not in threads.ready:
         function, subject = called.f_code.co_name, called.f_locals.get("self")
         doing = _WORDS.get(function, f"waits in {function.lstrip('_')}")
-        if isinstance(subject, threads.RLock) and subject._owner is not None:
-            doing += f" that {name_of(subject._owner)} holds"
+        if isinstance(subject, threads.RLock) and subject.owner is not None:
+            doing += f" that {name_of(subject.owner)} holds"
         elif isinstance(subject, Socket) and subject._file in files:
             link = files[subject._file].link or 0
-        for due_ns, _, wait in threads._timers:
-            if wait._thread is thread and not wait.is_over:
+        for due_ns, _, wait in threads.timers:
+            if wait.thread is thread and not wait.is_over:
                 until_ns = due_ns
     return name_of(thread.ident), doing, link, until_ns, _calls(own)
 

@@ -23,7 +23,7 @@ def watch(home: str, wait: Callable[[int], object]) -> None:
 
     def look(frame: FrameType, event: str, _: Any) -> None:
         caller = frame if event == "c_return" else frame.f_back if event == "call" else None
-        if caller is None or not _is_own(file := caller.f_code.co_filename, home):
+        if caller is None or not is_own(file := caller.f_code.co_filename, home):
             return
         line = file, caller.f_lineno
         if line not in _numbers:
@@ -34,7 +34,7 @@ def watch(home: str, wait: Callable[[int], object]) -> None:
             _chosen.remove(_numbers[line])
             wait(_numbers[line])
 
-    if threads._idents > 1:
+    if threads.idents > 1:
         sys.setprofile(look)
 
 
@@ -43,7 +43,7 @@ def unwatch() -> None:
     sys.setprofile(None)
 
 
-def _is_own(file: str, home: str) -> bool:
+def is_own(file: str, home: str) -> bool:
     return file.startswith(home) or not file.startswith(("/", "<"))
 
 

@@ -25,12 +25,12 @@ from labrys.control.sim.programs.guest.clock import facts
 
 _hub = greenlet.getcurrent()
 """Continues when a thread has ended. One that waits lets the next one run by itself."""
-_ready: deque[greenlet.greenlet] = deque()
-_timers: list[tuple[int, int, "Wait"]] = []
+ready: deque[greenlet.greenlet] = deque()
+timers: list[tuple[int, int, "Wait"]] = []
 _held: list[tuple[int, int, "Wait"]] = []
 """Timers that skipped time has passed, and that wait for their turn."""
 _planned = 0
-_idents = 1
+idents = 1
 
 _POLLS_AT_FIRST: Final = 10_000
 """It is so large because a computation that polls between its steps looks like such a loop."""
@@ -55,7 +55,7 @@ _KEPT: Final = (
 """What stays of the real `_thread`."""
 
 
-class _Thread(greenlet.greenlet):
+class Thread(greenlet.greenlet):
     ident = 1
     loop: Any = None
     """The running loop of asyncio, and below the hooks of generators, while it does not run."""
@@ -67,27 +67,27 @@ class _Thread(greenlet.greenlet):
 class Wait:
     """The current thread waits for something; see `pause`."""
 
-    __slots__ = ("_thread", "is_late", "is_over")
+    __slots__ = ("is_late", "is_over", "thread")
 
     def __init__(self) -> None:
-        self._thread = greenlet.getcurrent()
+        self.thread = greenlet.getcurrent()
         self.is_over = self.is_late = False
 
     def end(self, *, is_late: bool = False) -> None:
         """Let the thread continue."""
         if not self.is_over:
             self.is_over, self.is_late = True, is_late
-            _ready.append(self._thread)
+            ready.append(self.thread)
 
 
 def pause(wait: Wait, timeout_s: float | None = None) -> bool:
     """Let other threads run until `wait` is over; return False if the time was over before."""
     if timeout_s is not None:
         _plan(wait, max(0, int(timeout_s * 1e9)))
-    me = wait._thread
-    while not _ready:
+    me = wait.thread
+    while not ready:
         _take_events()
-    following = _ready.popleft()
+    following = ready.popleft()
     if following is not me:
         _let_run(following, me)
     return not wait.is_late
@@ -95,7 +95,7 @@ def pause(wait: Wait, timeout_s: float | None = None) -> bool:
 
 def give_way() -> None:
     """Let the other threads run that can."""
-    if _ready:
+    if ready:
         wait = Wait()
         wait.end()
         pause(wait)
@@ -119,11 +119,11 @@ def awaits_files(timeout_s: float | None) -> None:
 
 def others_are_due() -> bool:
     """Whether another thread could run now."""
-    if _ready:
+    if ready:
         return True
-    while _timers and _timers[0][2].is_over:
-        heappop(_timers)
-    return bool(_timers) and _timers[0][0] <= facts.mono_ns
+    while timers and timers[0][2].is_over:
+        heappop(timers)
+    return bool(timers) and timers[0][0] <= facts.mono_ns
 
 
 def sleep(seconds: float) -> None:
@@ -135,11 +135,11 @@ def sleep(seconds: float) -> None:
 
 def run(main: Callable[[], None]) -> NoReturn:
     """Run `main` as the main thread, and then all threads, for ever."""
-    _ready.append(_Thread(main, _hub))
+    ready.append(Thread(main, _hub))
     while True:
-        while not _ready:
+        while not ready:
             _take_events()
-        _let_run(_ready.popleft(), _hub)
+        _let_run(ready.popleft(), _hub)
 
 
 def _plan(wait: Wait, timeout_ns: int) -> None:
@@ -153,31 +153,31 @@ def _plan(wait: Wait, timeout_ns: int) -> None:
     else:
         _dozing.append(timer)
         timer = (facts.mono_ns + _DOZE_NS, _planned, wait)
-    heappush(_timers, timer)
+    heappush(timers, timer)
 
 
 def _take_events() -> None:
     """Talk to labrys, since all threads wait."""
-    while _timers and _timers[0][2].is_over:
-        heappop(_timers)
-    _handle(kernel.exchange(_timers[0][0] if _timers else -1))
-    while _timers and _timers[0][0] <= facts.mono_ns:
-        heappop(_timers)[2].end(is_late=True)
+    while timers and timers[0][2].is_over:
+        heappop(timers)
+    handle(kernel.exchange(timers[0][0] if timers else -1))
+    while timers and timers[0][0] <= facts.mono_ns:
+        heappop(timers)[2].end(is_late=True)
 
 
 def _hold_timers(after_ns: int, until_ns: int) -> None:
     """Hold back the timers that are due in this period, and release all others."""
-    pending = sorted(timer for timer in (*_timers, *_held) if not timer[2].is_over)
+    pending = sorted(timer for timer in (*timers, *_held) if not timer[2].is_over)
     _held[:] = [timer for timer in pending if after_ns < timer[0] <= until_ns]
-    _timers[:] = [timer for timer in pending if not after_ns < timer[0] <= until_ns]
+    timers[:] = [timer for timer in pending if not after_ns < timer[0] <= until_ns]
 
 
 def _deadlines() -> list[int]:
     """Return when the timers are due, including those that an event loop of asyncio keeps."""
     found = []
-    for due_ns, _, wait in (timer for timer in _timers if not timer[2].is_over):
-        loop = getattr(wait._thread, "loop", None)
-        if wait._thread is greenlet.getcurrent() and "_asyncio" in sys.modules:
+    for due_ns, _, wait in (timer for timer in timers if not timer[2].is_over):
+        loop = getattr(wait.thread, "loop", None)
+        if wait.thread is greenlet.getcurrent() and "_asyncio" in sys.modules:
             loop = sys.modules["_asyncio"]._get_running_loop()
         handles = (each for each in getattr(loop, "_scheduled", ()) if not each.cancelled())
         found += [due_ns, *(int(each.when() * 1e9) for each in handles if each.when() < _FAR_S)]
@@ -188,17 +188,17 @@ kernel.handlers["hold_timers"] = _hold_timers
 kernel.questions["timers"] = _deadlines
 
 
-def _hand_over() -> None:
+def hand_over() -> None:
     """Let labrys carry out the requests before another thread runs."""
-    if _ready:
-        _handle(kernel.exchange(0))
+    if ready:
+        handle(kernel.exchange(0))
 
 
-def _handle(events: list[tuple[Any, ...]]) -> None:
+def handle(events: list[tuple[Any, ...]]) -> None:
     global _polls_left
     while _dozing:
         _polls_left = max(_polls_left, _POLLS_AFTER_DOZE)
-        heappush(_timers, _dozing.pop())
+        heappush(timers, _dozing.pop())
     for word, *args in events:
         if word != "tick":
             _polls_left += _POLLS_FOR_NEWS
@@ -265,27 +265,27 @@ class RLock:
 
     def __init__(self) -> None:
         self._lock = Lock()
-        self._owner: int | None = None
+        self.owner: int | None = None
         self._count = 0
 
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
         """See `threading.RLock`."""
         me = get_ident()
-        if self._owner == me:
+        if self.owner == me:
             self._count += 1
             return True
         if self._lock.acquire(blocking, timeout):
-            self._owner, self._count = me, 1
+            self.owner, self._count = me, 1
             return True
         return False
 
     def release(self) -> None:
         """See `threading.RLock`."""
-        if self._owner != get_ident():
+        if self.owner != get_ident():
             raise RuntimeError("cannot release un-acquired lock")
         self._count -= 1
         if not self._count:
-            self._owner = None
+            self.owner = None
             self._lock.release()
 
     def locked(self) -> bool:
@@ -301,24 +301,24 @@ class RLock:
     # What threading.Condition uses.
 
     def _is_owned(self) -> bool:
-        return self._owner == get_ident()
+        return self.owner == get_ident()
 
     def _recursion_count(self) -> int:
         return self._count if self._is_owned() else 0
 
     def _release_save(self) -> tuple[int, int | None]:
-        state = self._count, self._owner
-        self._count, self._owner = 0, None
+        state = self._count, self.owner
+        self._count, self.owner = 0, None
         self._lock.release()
         return state
 
     def _acquire_restore(self, state: tuple[int, int | None]) -> None:
         self._lock.acquire()
-        self._count, self._owner = state
+        self._count, self.owner = state
 
     def _at_fork_reinit(self) -> None:
         self._lock._at_fork_reinit()
-        self._owner, self._count = None, 0
+        self.owner, self._count = None, 0
 
 
 class ThreadHandle:
@@ -392,7 +392,7 @@ def start_new_thread(
     function: Callable[..., object], args: tuple[Any, ...], kwargs: Mapping[str, Any] | None = None
 ) -> int:
     """See `_thread.start_new_thread`."""
-    global _idents
+    global idents
 
     def work() -> None:
         try:
@@ -405,11 +405,11 @@ def start_new_thread(
             if thread.sentinel is not None and thread.sentinel.locked():
                 thread.sentinel.release()
 
-    _idents += 1
-    thread = _Thread(work, _hub)
-    thread.ident = _idents
-    _ready.append(thread)
-    return _idents
+    idents += 1
+    thread = Thread(work, _hub)
+    thread.ident = idents
+    ready.append(thread)
+    return idents
 
 
 def _start_joinable_thread(

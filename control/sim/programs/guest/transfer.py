@@ -14,7 +14,7 @@ from labrys.control.sim.programs.guest import kernel, ports
 from labrys.control.sim.programs.guest import options as _options
 from labrys.control.sim.programs.guest.addresses import EVERYWHERE, is_loopback, route
 from labrys.control.sim.programs.guest.clock import facts
-from labrys.control.sim.programs.guest.endpoints import _ATOMIC_BYTES, Endpoint, fail
+from labrys.control.sim.programs.guest.endpoints import ATOMIC_BYTES, Endpoint, fail
 from labrys.control.sim.programs.guest.escapes import refuse
 from labrys.control.sim.programs.guest.threads import Wait, pause, polled_in_vain
 
@@ -70,12 +70,12 @@ def read(end: Endpoint, size: int, timeout: float | None = None, flags: int = 0)
         if wants_all:
             _wait_for_more(end, lambda: end.has_all(size), _options.RECEIVE_TIMEOUT)
         return b"".join(end.inbox)[:size]
-    data = end._take(size)
+    data = end.take(size)
     while wants_all and len(data) < size:
         _wait_for_more(end, end.has_news, _options.RECEIVE_TIMEOUT)
         if not end.inbox:
             break
-        data += end._take(size - len(data))
+        data += end.take(size - len(data))
     return data
 
 
@@ -86,22 +86,22 @@ def write(end: Endpoint, buffer: Any, timeout: float | None = None, flags: int =
     if end.takes_datagrams:
         return write_datagram(end, data, end.peer or fail(errno.EDESTADDRREQ))
     _check(end, flags, os.O_RDONLY)
-    least = len(data) if end._pipe is not None and len(data) <= _ATOMIC_BYTES else 1
+    least = len(data) if end.pipe is not None and len(data) <= ATOMIC_BYTES else 1
 
     def is_ready() -> bool:
-        return end.state != "connecting" and (not end._takes_writes() or end._room() >= least)
+        return end.state != "connecting" and (not end.takes_writes() or end.room() >= least)
 
     wait(end, is_ready, timeout, _options.SEND_TIMEOUT, flags)
-    if not end._takes_writes():
+    if not end.takes_writes():
         end.raise_error()
         fail(errno.EPIPE)
     if not blocks:
-        return end._put(data[: _part(end, len(data))])
-    written = end._put(data)
+        return end.put(data[: _part(end, len(data))])
+    written = end.put(data)
     while written < len(data):
-        if not _wait_for_more(end, is_ready, _options.SEND_TIMEOUT) or not end._takes_writes():
+        if not _wait_for_more(end, is_ready, _options.SEND_TIMEOUT) or not end.takes_writes():
             break
-        written += end._put(data[written:])
+        written += end.put(data[written:])
     return written
 
 
@@ -115,7 +115,7 @@ def read_datagram(
         return b"", (EVERYWHERE, 0)
     found: tuple[bytes, tuple[str, int]] = end.inbox[0]
     if not flags & real.MSG_PEEK:
-        end._datagram_bytes -= len(end.inbox.popleft()[0])
+        end.datagram_bytes -= len(end.inbox.popleft()[0])
     return found
 
 
@@ -153,14 +153,14 @@ def scatter(data: bytes, views: Iterable[memoryview]) -> int:
 
 
 def _check(end: Endpoint, flags: int, wrong_end: int) -> None:
-    if end._pipe == wrong_end:
+    if end.pipe == wrong_end:
         fail(errno.EBADF)
     if flags & real.MSG_OOB:
         refuse("uses TCP urgent data")()
 
 
 def _blocks(end: Endpoint, timeout: float | None, flags: int) -> bool:
-    return timeout is None and end._is_blocking and not flags & real.MSG_DONTWAIT
+    return timeout is None and end.is_blocking and not flags & real.MSG_DONTWAIT
 
 
 def _wait_for_more(end: Endpoint, is_ready: Callable[[], object], option: tuple[int, int]) -> bool:

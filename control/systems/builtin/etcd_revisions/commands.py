@@ -18,7 +18,7 @@ class _Command(Fault):
     system: Etcd
 
     def gateway(self, node: str) -> closing[Gateway]:
-        return closing(Gateway(node, self.system.url(node), _TIMEOUT_S, self.system._known))
+        return closing(Gateway(node, self.system.url(node), _TIMEOUT_S, self.system.known))
 
 
 class Compact(_Command):

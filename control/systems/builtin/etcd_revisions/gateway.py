@@ -6,7 +6,7 @@ from base64 import b64decode, b64encode
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
-from labrys.control.systems.builtin.etcd import DEFINITE, _error
+from labrys.control.systems.builtin.etcd import DEFINITE, error
 from labrys.control.systems.clients.json_client import JsonClient
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 
@@ -56,7 +56,7 @@ class Gateway(JsonClient):
         status, response = self.ask(f"/v3/{what}", body)
         if status == 200:
             return response
-        said = _error(response)
+        said = error(response)
         if said in DEFINITE:
             raise UnavailableError(DEFINITE[said], said)
         if said in _REFUSALS:

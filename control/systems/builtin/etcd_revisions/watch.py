@@ -54,7 +54,7 @@ class Watch:
         while self.awaited <= revision and self._receive(until_s - time.monotonic()):
             pass
         if is_behind := self.is_open and self.awaited <= revision:
-            self._stream._probe()
+            self._stream.probe()
         return is_behind
 
     def close(self) -> None:

@@ -243,7 +243,7 @@ def test_clients_continue_with_what_the_history_does_not_store(tmp_path):
         recorder = Recorder(tmp_path / "history.jsonl")
         recorder.append(Op(OpType.INVOKE, 0, "read", time=1, key="k"))
         assert recorder.append(op).value == op.value
-        assert recorder._recorded().ops[1].value == op.value
+        assert recorder.recorded().ops[1].value == op.value
         assert "DUMMY" not in (tmp_path / "history.jsonl").read_text()
         unmasked = originals.original(tmp_path, tmp_path / "history.jsonl")
         assert unmasked.parent.stat().st_mode & 0o777 == 0o700

@@ -8,7 +8,7 @@ import docker
 import pytest
 from docker.models.containers import Container
 
-from labrys.control.environments.docker.containers.discovery import SERVICE, Cluster, _owners, find
+from labrys.control.environments.docker.containers.discovery import SERVICE, Cluster, find, owners
 from labrys.control.errors import UsageError
 
 
@@ -52,7 +52,7 @@ def test_a_service_needs_exactly_one_running_container() -> None:
 def test_nodes_have_any_networks_or_that_of_another_container() -> None:
     cluster = {"a": container("1", "back", "front"), "b": container("2", "other")}
     cluster["c"] = container("3", NetworkMode="container:agent")
-    assert [owner.name for owner in _owners(cluster).values()] == ["1", "2", "agent"]
+    assert [owner.name for owner in owners(cluster).values()] == ["1", "2", "agent"]
 
 
 @pytest.mark.parametrize(
@@ -70,4 +70,4 @@ def test_nodes_have_any_networks_or_that_of_another_container() -> None:
 def test_containers_that_faults_cannot_be_kept_to_are_refused(second: Container, told: str) -> None:
     cluster: Mapping[str, Container] = {"db1": container("b", "back", "front"), "db2": second}
     with pytest.raises(UsageError, match=told):
-        _owners(cluster)
+        owners(cluster)

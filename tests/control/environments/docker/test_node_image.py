@@ -20,7 +20,7 @@ _REPO = Path(__file__).resolve().parents[4]
 
 
 def test_the_recipe_of_the_checkout_is_found() -> None:
-    assert image._recipe() == _REPO / "docker"
+    assert image.image_recipe() == _REPO / "docker"
 
 
 def test_the_nodes_requirements_are_those_of_pyproject() -> None:
@@ -141,7 +141,7 @@ def test_what_goes_wrong_on_the_way_is_the_machines_fault_and_told(
         def close(self) -> None: ...
 
     monkeypatch.setattr(image, "connect", Client)
-    monkeypatch.setattr(image, "_exists", exists)
+    monkeypatch.setattr(image, "exists", exists)
     monkeypatch.setattr(image, "_PLACE", Path(place))
     with pytest.raises(MachineError) as caught:
         image.ensure_image(print)

@@ -91,7 +91,7 @@ def env(tmp_path, monkeypatch):
     env = ContainersEnvironment(("n1", "n2", "n3"), tmp_path, print, Cluster(("a", "b", "c")))
     free = {"127.18.0.2", "127.18.0.3", "127.18.0.4"}
     for node in env.nodes:
-        env._programs[node] = env._owners[node] = Program(node, Container(free))
+        env.programs[node] = env._owners[node] = Program(node, Container(free))
         env._addresses[node], env._joined[node] = env._addresses_now(node), "before"
         env._for_clients[node] = "back"
     env.run = lambda node, script: Output(0, "", "")
@@ -103,7 +103,7 @@ def env(tmp_path, monkeypatch):
 def test_a_dead_node_has_no_address_when_another_one_took_it(env, by_itself):
     system = ProcessSystem(env)
     if by_itself:
-        env._programs["n1"].container.kill()
+        env.programs["n1"].container.kill()
     else:
         env.kill("n1")
     env.kill("n2")

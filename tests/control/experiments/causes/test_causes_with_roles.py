@@ -16,7 +16,7 @@ from labrys.control.experiments.excerpts import _at_first_exchange
 from labrys.control.experiments.listed import with_listed_steps
 from labrys.control.experiments.regression.variations import with_other_faults
 from labrys.control.judging.failures.names import failures_of, named_failures
-from labrys.control.nemesis.timing.fault_plan import PlannedFault, _at_their_places
+from labrys.control.nemesis.timing.fault_plan import PlannedFault, at_their_places
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import resolve
 from labrys.workloads.generator.operation_plan import PlannedOperation
@@ -81,7 +81,7 @@ def test_a_fault_at_a_reply_does_not_move_to_one_that_only_begins_alike():
     fault = PlannedFault(at_s=0, hold_s=1, kind="kill", plan=AT_REPLY)
     at = {"event": "reply", "place": place}
     event = FaultEvent(id=1, stage="applied", time=0, kind="kill", at=at)
-    pattern = _at_their_places([fault], [event])[0].plan["matching"]
+    pattern = at_their_places([fault], [event])[0].plan["matching"]
     assert re.search(pattern, place)
     assert not re.search(pattern, f"{place} INSERT INTO")
 

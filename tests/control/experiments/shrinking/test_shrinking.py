@@ -355,7 +355,7 @@ def test_a_fault_is_not_shifted_in_a_request_that_is_gone(matching, is_shifted) 
     fault = kill(0, "n1")
     fault["plan"] |= {"at": "request", "within_s": 1, "after_s": 0.055, "matching": matching}
     spec = spec_of([fault], [write(0.1, 0, 1, "k0")])
-    assert bool([*smaller._shifted_in_requests(spec)]) == is_shifted
+    assert bool([*smaller.shifted_in_requests(spec)]) == is_shifted
 
 
 def test_the_search_ends_although_placing_a_fault_and_rounding_its_time_undo_each_other() -> None:

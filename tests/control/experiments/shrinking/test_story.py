@@ -8,7 +8,7 @@ from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.run.facts.losses import FileLoss, PowerLoss
 from labrys.checkers.support.final_phases import REREADS
 from labrys.control.experiments.shrinking.leaders import Leaders, raftkv_roles
-from labrys.control.experiments.shrinking.size import _counted_operations
+from labrys.control.experiments.shrinking.size import counted_operations
 from labrys.control.experiments.shrinking.story import _faults, _lost_files, _of_interest
 from labrys.control.experiments.sightings import Sighting
 from labrys.control.nemesis.nemesis import PACKAGES
@@ -73,5 +73,5 @@ def test_the_size_counts_the_listed_operations_including_a_failed_final_check():
     history, sighting = History(ops), Sighting("an assertion failed", None, 0.0, ops=(4,))
     listed, others = _of_interest(history, sighting, None)
     assert [each.call for each in listed] == [1, 4]
-    assert [*_counted_operations(history, sighting, None)] == listed
+    assert [*counted_operations(history, sighting, None)] == listed
     assert others == {}

@@ -50,8 +50,8 @@ class InFiles:
     def __init__(self, folder):
         self.home = folder / "home"
         self.files = Files(self.home)
-        self.files._keep_names(volume.JOURNAL)
-        self.files._begin_life(self.home, compares=True)
+        self.files.keep_names(volume.JOURNAL)
+        self.files.begin_life(self.home, compares=True)
 
     def write(self, name, at, data):
         (self.home / name).touch()

@@ -145,7 +145,7 @@ def test_a_disk_says_if_nothing_was_written_since_the_test_began(is_written: boo
     volume = Volume()
     file = File(2, 0o644, 0, 0)
     volume.write(file, 0, b"at the start")
-    volume._begin_test()
+    volume.begin_test()
     if is_written:
         volume.write(file, 0, b"later")
     assert ("never_written" in volume.power_failure("lose", "1")) is not is_written

@@ -64,7 +64,7 @@ def send_datagram(text):
     how = f"socket.socket(type=2).sendto(b'{text}', ('{env.address('n1')}', 999))"
     assert env.run("n2", f'{sys.executable} -c "import socket; {how}"').code == 0
 
-receiver = env._link_to("n1", [sys.executable, "-c", RECEIVE])
+receiver = env.link_to("n1", [sys.executable, "-c", RECEIVE])
 receiver.line(time.monotonic() + 60)
 gates.impair("n1", FROM_N2)
 send_datagram("early")

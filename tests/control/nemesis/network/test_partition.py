@@ -211,10 +211,10 @@ def test_a_schedule_isolates_the_leader_within_two_turns_unless_the_shapes_are_n
     )
     for seed in map(str, range(30)):
         listed = [default.plan(turn, seed) for turn in range(8)]
-        shapes = [default._scheduled_plan(turn, seed)["shape"] for turn in range(8)]
+        shapes = [default.scheduled_plan(turn, seed)["shape"] for turn in range(8)]
         assert "isolate-leader" in shapes[:2]
         assert sorted(shapes) == sorted(plan["shape"] for plan in listed)
-        assert [named._scheduled_plan(turn, seed) for turn in range(8)] == listed
+        assert [named.scheduled_plan(turn, seed) for turn in range(8)] == listed
 
 
 @pytest.mark.parametrize(("release", "are_named"), [("0.4.0", True), ("0.5.0", False)])
@@ -245,6 +245,6 @@ def test_a_run_says_if_no_partition_isolated_its_leader(shape, leaders, is_missi
         FaultEvent(1, FaultStage.PLANNED, 0, cut.kind, planned.targets, planned.plan),
         FaultEvent(1, FaultStage.APPLIED, 0, cut.kind),
     ]
-    evidence = Evidence(faults, (cut.kind,), _leaders=leaders)
+    evidence = Evidence(faults, (cut.kind,), leaders=leaders)
     result = Exercise("counter", (), ()).check(History([]), evidence)
     assert result.data["not_exercised"] == (["isolating the leader"] if is_missing else [])

@@ -34,10 +34,10 @@ def test_a_subclass_sees_all_operations_or_is_not_asked(
             system=SimpleNamespace(checkers=lambda: [Own()]),
         ),
         stage=SimpleNamespace(
-            env=SimpleNamespace(nodes=("n1",)), started_at=None, _logs_so_far=lambda: {"n1": ["up"]}
+            env=SimpleNamespace(nodes=("n1",)), started_at=None, logs_so_far=lambda: {"n1": ["up"]}
         ),
         supervisor=SimpleNamespace(restarts=1),
-        nemesis=SimpleNamespace(_disturbs=lambda nodes: False),
+        nemesis=SimpleNamespace(disturbs=lambda nodes: False),
     )
     history = as_long(History(run.ops), tmp_path)
     assert EarlyCrashes(deployment, RunDirectory(tmp_path), lambda: history).look() is None

@@ -11,7 +11,7 @@ from tests.whole_runs import WholeRun
 from labrys.control.base.interruption import Interruption
 from labrys.control.experiments.shrinking.smaller import explicit, with_faults
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.nemesis.timing.fault_plan import _at_their_places
+from labrys.control.nemesis.timing.fault_plan import at_their_places
 from labrys.control.report.data.faults import fault_lives
 from labrys.control.run.lifecycle import Outcome, run_test
 from labrys.control.spec.spec import Spec, resolve
@@ -118,7 +118,7 @@ def test_setting_a_size_is_an_event_and_is_never_torn(native: bool, tmp_path: Pa
 def test_a_fault_that_is_pinned_falls_at_its_place_without_the_others(tmp_path: Path) -> None:
     outcome = played(spec_of("right", {"kill": {"at": ["file"], "within_s": 0.2}}), tmp_path)
     spec = explicit(outcome.run)
-    pinned = _at_their_places(spec.fault_plan, read_ledger(outcome.run.ledger))
+    pinned = at_their_places(spec.fault_plan, read_ledger(outcome.run.ledger))
     again = played(resolve(msgspec.to_builtins(with_faults(spec, pinned[1:2]))), tmp_path)
     assert [at["place"] for at in events_of(again)] == [events_of(outcome)[1]["place"]]
 

@@ -13,7 +13,7 @@ from labrys.control.base.node_names import role_of
 from labrys.control.errors import UsageError
 from labrys.control.experiments.shrinking.smaller import explicit, with_faults
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.nemesis.timing.fault_plan import _at_their_places
+from labrys.control.nemesis.timing.fault_plan import at_their_places
 from labrys.control.sim.kernel.programs.exchanges import Exchange
 from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import resolve
@@ -123,7 +123,7 @@ def test_the_rest_of_a_node_runs_while_one_thread_is_stalled(native, tmp_path):
 def test_a_list_of_faults_meets_the_same_exchanges(tmp_path):
     outcome = played(spec_of({"kill": {"at": ["call", "reply"]}}, fault_rounds=3), tmp_path)
     spec = explicit(outcome.run)
-    pinned = _at_their_places(spec.fault_plan, read_ledger(outcome.run.ledger))
+    pinned = at_their_places(spec.fault_plan, read_ledger(outcome.run.ledger))
     again = played(resolve(msgspec.to_builtins(with_faults(spec, pinned))), tmp_path)
     met, met_again = (
         [at["place"] for at in events_of(each) if "place" in at] for each in (outcome, again)

@@ -24,7 +24,7 @@ def test_a_file_survives_as_on_the_disk_of_real_nodes(tmp_path, compares, unsync
         disk.write(model, 0, rng.randbytes(rng.choice((0, 9000))))
         model.sync()
         files.upload({"log": bytes(model.content)})
-        files._begin_life(None, compares=compares)
+        files.begin_life(None, compares=compares)
         inode = path.stat().st_ino
         for _ in range(rng.randrange(1, 10)):
             old, at = bytes(model.content), rng.randrange(12_000)
@@ -42,39 +42,39 @@ def test_a_file_survives_as_on_the_disk_of_real_nodes(tmp_path, compares, unsync
                     continue
                 case "pages":
                     model.sync_pages(*(part := (at * 2, at * 2 + 5000)))
-                    files._end_flush(inode, files._last, part=part)
+                    files.end_flush(inode, files.last, part=part)
                     continue
                 case "dsync" | "lost" as kind:
                     size = disk.write(model, at, rng.randbytes(rng.randrange(1, 3000)))
                     path.write_bytes(model.content)
-                    files._change(inode, len(old), at, size, old[at : at + size])
+                    files.change(inode, len(old), at, size, old[at : at + size])
                     part = at, at + size
                     (model.fail_to_sync_pages if kind == "lost" else model.sync_pages)(*part)
-                    files._end_flush(inode, files._last, fails=kind == "lost", part=part)
+                    files.end_flush(inode, files.last, fails=kind == "lost", part=part)
                     continue
                 case kind:
                     (model.fail_to_sync if kind == "fail" else model.sync)()
                     if compares:
                         files.flush(inode, old)
                     else:
-                        files._end_flush(inode, files._last, fails=kind == "fail")
+                        files.end_flush(inode, files.last, fails=kind == "fail")
                     continue
             path.write_bytes(model.content)
             if not compares:
-                files._change(inode, len(old), *change)
+                files.change(inode, len(old), *change)
         files.lose_unflushed(unsynced, "seed")
         assert path.read_bytes() == volume.surviving(model, unsynced, rng)[0], seed
 
 
 def test_a_flush_covers_only_what_was_written_before_it_began(home):
     files = Files(home)
-    files._begin_life(None, compares=False)
+    files.begin_life(None, compares=False)
     (home / "log").write_bytes(b"before, during")
     inode = (home / "log").stat().st_ino
-    files._change(inode, 0, 0, 6, b"")
-    began = files._last
-    files._change(inode, 6, 6, 8, b"")
-    files._end_flush(inode, began)
+    files.change(inode, 0, 0, 6, b"")
+    began = files.last
+    files.change(inode, 6, 6, 8, b"")
+    files.end_flush(inode, began)
     assert files.lose_unflushed(volume.LOSE, "")["lost_bytes"] == 8
     assert (home / "log").read_bytes() == b"before"
 
@@ -87,7 +87,7 @@ def test_a_kill_flushes_nothing_but_damage_after_it_is_durable(home, damage, lef
     files.upload({"log": b"old"})
     files.begin()
     (home / "log").write_bytes(b"old new")
-    files._end_life()
+    files.end_life()
     if damage:
         (home / "log").write_bytes(damage)
     files.begin()
@@ -98,8 +98,8 @@ def test_a_kill_flushes_nothing_but_damage_after_it_is_durable(home, damage, lef
 def watched(home, rule):
     files = Files(home)
     files.upload({"data/a/state": b"old", "data/b/other": b"other"})
-    files._keep_names(rule)
-    files._begin_life(home / "data", compares=False)
+    files.keep_names(rule)
+    files.begin_life(home / "data", compares=False)
     return files
 
 
@@ -124,7 +124,7 @@ def test_a_rename_needs_the_flush_that_the_rule_names(home, rule, flushed, state
     (home / "data/a/new").write_text("new")
     os.rename(home / "data/a/new", home / "data/a/state")
     if flushed:
-        files._end_flush((home / "data" / flushed).stat().st_ino, 0)
+        files.end_flush((home / "data" / flushed).stat().st_ino, 0)
     facts = files.lose_unflushed(volume.LOSE, "")
     assert tree(home) == {"a/state": state, "b/other": "other"}
     assert facts["lost_names"] == (state == "old")
@@ -135,7 +135,7 @@ def test_a_rename_needs_the_flush_that_the_rule_names(home, rule, flushed, state
 def test_a_rename_between_folders_is_atomic(home, flushed):
     files = watched(home, volume.POSIX)
     os.rename(home / "data/a/state", home / "data/b/state")
-    files._end_flush((home / "data" / flushed).stat().st_ino, 0)
+    files.end_flush((home / "data" / flushed).stat().st_ino, 0)
     files.lose_unflushed(volume.LOSE, "")
     assert tree(home) == {"b/state": "old", "b/other": "other"}
 
@@ -144,7 +144,7 @@ def test_a_rename_between_folders_is_atomic(home, flushed):
 def test_a_removed_folder_comes_back_unless_a_script_removed_it(home, by_program):
     files = watched(home, volume.JOURNAL)
     if not by_program:
-        files._end_life()
+        files.end_life()
     (home / "data/a/state").unlink()
     (home / "data/a").rmdir()
     files.lose_unflushed(volume.LOSE, "")
@@ -157,8 +157,8 @@ class Program:
     def __init__(self, home, compares):
         self.files, self.data, self.compares = Files(home), home / "data", compares
         self.files.upload({"data/log": b"o" * 2048})
-        self.files._keep_names(volume.JOURNAL)
-        self.files._begin_life(self.data, compares=compares)
+        self.files.keep_names(volume.JOURNAL)
+        self.files.begin_life(self.data, compares=compares)
 
     def change(self, at, data=b""):
         """Write to the log, or without data set its size."""
@@ -166,14 +166,14 @@ class Program:
             old, inode = log.read(), os.fstat(log.fileno()).st_ino
             if not self.compares:
                 replaced = old[at : at + len(data)] if data else old[at:]
-                self.files._change(inode, len(old), at, len(data), replaced)
+                self.files.change(inode, len(old), at, len(data), replaced)
             elif not data or at > len(old):
-                self.files._note_jump(inode, len(old), at, len(data))
+                self.files.note_jump(inode, len(old), at, len(data))
             log.seek(at)
             log.write(data) if data else log.truncate()
 
     def flush_folder(self):
-        self.files._end_flush(self.data.stat().st_ino, self.files._last)
+        self.files.end_flush(self.data.stat().st_ino, self.files.last)
 
 
 @pytest.mark.parametrize("compares", [False, True])

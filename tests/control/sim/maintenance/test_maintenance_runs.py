@@ -14,7 +14,7 @@ from labrys.control.errors import UsageError
 from labrys.control.experiments.shrinking.smaller import explicit, with_faults
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.nemesis import assert_possible
-from labrys.control.nemesis.timing.fault_plan import _at_their_places
+from labrys.control.nemesis.timing.fault_plan import at_their_places
 from labrys.control.report.data.faults import fault_lives
 from labrys.control.spec.spec import Spec, resolve
 
@@ -78,7 +78,7 @@ def test_a_fault_that_is_pinned_falls_at_its_place_without_the_others(tmp_path):
         spec_of("right", "kill", {"matching": "after (write|rename)"}, fault_rounds=2), tmp_path
     )
     spec = explicit(outcome.run)
-    first, second = _at_their_places(spec.fault_plan, read_ledger(outcome.run.ledger))
+    first, second = at_their_places(spec.fault_plan, read_ledger(outcome.run.ledger))
     alone = msgspec.structs.replace(second, at_s=first.at_s)
     again = played(resolve(msgspec.to_builtins(with_faults(spec, [alone]))), tmp_path)
     assert [at["place"] for at in events_of(again)] == [events_of(outcome)[1]["place"]]

@@ -11,7 +11,7 @@ from tests.control.sim.events.test_events import events_of, played
 from tests.whole_runs import labrys
 
 from labrys.checkers.op import OpType
-from labrys.control.experiments.replay.replay import _difference, as_recorded
+from labrys.control.experiments.replay.replay import as_recorded, difference_between
 from labrys.control.moves.asking import Asking
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.report.data.faults import fault_lives
@@ -85,7 +85,7 @@ def test_the_moves_as_played_are_the_same_run(tmp_path):
     first = played(spec, tmp_path)
     assert first.results["verdict"] == "valid"
     assert {"file", "step"} <= {at["event"] for at in events_of(first)}
-    assert _difference(first.run, played(spec, tmp_path).run) is None
+    assert difference_between(first.run, played(spec, tmp_path).run) is None
     listed = played(replace(spec, moves=[each.move for each in moves_in(first.run)]), tmp_path)
     assert main_operations(listed) == main_operations(first)
 

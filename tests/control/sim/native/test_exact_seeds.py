@@ -7,9 +7,9 @@ from tests.control.sim.native.test_installation import make_venv, run
 from tests.control.sim.programs.simulated_program import output_of
 from tests.whole_runs import WholeRun
 
-from labrys.control.experiments.replay.replay import _difference
+from labrys.control.experiments.replay.replay import difference_between
 from labrys.control.sim.native import links
-from labrys.control.store.run_directory import RunDirectory, _create_runs_dir
+from labrys.control.store.run_directory import RunDirectory, create_runs_dir
 
 PROGRAM = """
 import os, sys
@@ -50,7 +50,7 @@ def test_runs_and_caches_in_the_project_move_no_object(tmp_path, is_native):
     before = output()
     assert before[0] == "['library.py', 'static'] True"
     for name in ("runs", "runs-of-yesterday"):
-        _create_runs_dir(tmp_path / name)
+        create_runs_dir(tmp_path / name)
     for name in ("__pycache__", ".pytest_cache", ".mypy_cache", ".ruff_cache", ".hypothesis"):
         (tmp_path / name).mkdir()
     assert output() == before
@@ -76,4 +76,4 @@ def test_install_is_blamed_only_if_its_files_differ(tmp_path, random_bytes):
         whole = WholeRun(tmp_path, "--system", str(system), "--env", "sim", "--seed", seed, *short)
         whole.end()
         runs.append(RunDirectory(whole.directory))
-    assert ("install() produced different files" in _difference(*runs)) == bool(random_bytes)
+    assert ("install() produced different files" in difference_between(*runs)) == bool(random_bytes)

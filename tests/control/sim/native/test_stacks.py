@@ -88,16 +88,16 @@ def calls(thread):
 @pytest.mark.parametrize("is_native", [False, True])
 def test_python_threads_have_their_frames_and_say_what_they_wait_for(folder, is_native):
     with SimulatedProgram(folder, STUCK, nodes=2) as simulated:
-        assert simulated.machine()._inspect().state == "is down"
+        assert simulated.machine().inspect().state == "is down"
         if is_native:
             for name, machine in simulated.env.machines.items():
                 native(folder).start_python(machine, ["-S", PROGRAM, name], {})
         else:
             simulated.start()
-        assert simulated.machine()._inspect().state == "is starting"
+        assert simulated.machine().inspect().state == "is starting"
         simulated.world.sleep(2)
         simulated.machine("n2").pause()
-        found, other = (simulated.machine(node)._inspect() for node in ("n1", "n2"))
+        found, other = (simulated.machine(node).inspect() for node in ("n1", "n2"))
     first, second = found.threads
     assert calls(first) == ["wait_for_bytes program.py:10", "<module> program.py:19"]
     assert first.doing.endswith(" on connection to n2:8000")
@@ -117,7 +117,7 @@ def threads_on(python, folder):
     with SimulatedProgram(folder, STUCK_IN_A_CONSTRUCTOR) as simulated:
         native(folder).start(simulated.machine(), Launch((str(python), "-S", PROGRAM), {}, None))
         simulated.world.sleep(10)
-        return simulated.machine()._inspect().threads
+        return simulated.machine().inspect().threads
 
 
 def assert_python_frames(threads, version):
@@ -176,7 +176,7 @@ def test_the_python_of_the_distribution_has_its_frames(folder):
 
 
 def conda_python(requirement):
-    if packages._found_conda_tool() is None:
+    if packages.found_conda_tool() is None:
         pytest.skip("needs micromamba or conda")
     return packages.conda(requirement, "") / "bin/python"
 
@@ -208,7 +208,7 @@ def test_tasks_of_asyncio_say_what_they_await(folder):
     with SimulatedProgram(folder, program) as simulated:
         simulated.start()
         simulated.world.sleep(1)
-        threads = {thread.name: thread for thread in simulated.machine()._inspect().threads}
+        threads = {thread.name: thread for thread in simulated.machine().inspect().threads}
     assert threads["MainThread"].doing == "waits in select"
     assert calls(threads["task stuck"])[1:] == ["inner program.py:4"]
 
@@ -225,7 +225,7 @@ def test_an_optimized_program_has_functions_and_lines_and_does_not_notice(folder
             native(folder).start(machine, Launch(("/dev/shm/system/stuck",), {}, None))
             process = machine.process
             simulated.world.sleep(1)
-            found = machine._inspect() if inspects else None
+            found = machine.inspect() if inspects else None
             simulated.world.sleep(1)
         return found, process.marks
 

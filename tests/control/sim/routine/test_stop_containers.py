@@ -97,18 +97,18 @@ def test_a_real_container(tmp_path, image, options, code):
     name = docker("create", "--pull", "never", "--network", "none", *options, image).strip()
     client, env = connect(), Programs()
     program = Program("n1", client.containers.get(name))
-    env._programs = {"n1": program}
+    env.programs = {"n1": program}
     try:
-        program._watch()
+        program.watch()
         program.start()
         logs = program.container.logs(stream=True)
         next(logs)
         logs.close()
         logs._response.close()
-        assert ContainerSupervisor(Origin.IMAGE, env, env._programs, print)._stop("n1") == code
+        assert ContainerSupervisor(Origin.IMAGE, env, env.programs, print).stop("n1") == code
         program.save_log(tmp_path)
         assert ("during=graceful-stop" in (tmp_path / "log").read_text()) is (code == 5)
     finally:
-        program._unwatch()
+        program.unwatch()
         client.close()
         docker("rm", "-f", name)

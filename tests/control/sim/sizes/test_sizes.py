@@ -9,7 +9,7 @@ from tests.whole_runs import WholeRun
 
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import ALL, assert_possible, possible
-from labrys.control.nemesis.network.net import _Fragment
+from labrys.control.nemesis.network.net import Fragment
 from labrys.control.sim.native.guest import NativeGuest
 from labrys.control.spec.spec import Spec, resolve
 
@@ -69,7 +69,7 @@ def test_only_reads_and_non_blocking_sends_are_short_until_the_fault_ends(
                 guest.start_python(machine, ["-S", PROGRAM, name], {})
         else:
             simulated.start()
-        simulated.env.network.impair(target, _Fragment())
+        simulated.env.network.impair(target, Fragment())
         simulated.world.sleep(3)
         assert simulated.env.network.clear(target, "fragment")["packets"]
         simulated.world.sleep(3)

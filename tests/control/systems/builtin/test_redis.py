@@ -329,7 +329,7 @@ def test_dead_server_has_no_version(system: Saying, monkeypatch: pytest.MonkeyPa
 
 def test_a_node_is_asked_at_its_own_port(server: Server) -> None:
     server.replies = [b"$17\r\nredis_version:7.2\r\n"]
-    env = SimpleNamespace(address=lambda node: "127.0.0.1", _client_ports={"n1": server.port})
+    env = SimpleNamespace(address=lambda node: "127.0.0.1", client_ports={"n1": server.port})
     system = Redis(env)
     system.port = 0  # where nothing can listen
     assert system.running_version("n1") == "7.2"
