@@ -56,6 +56,7 @@ nav:
       - reference.md
       - api.md
       - run-reference.md
+      - suite-reference.md
       - hunt-reference.md
       - verdicts.md
       - system-class.md
@@ -70,6 +71,7 @@ nav:
       - databases.md
       - node.md
       - stability.md
+      - project/CHANGELOG.md
   - Appendix:
       - track-record.md
       - benchmarks.md

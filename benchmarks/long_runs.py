@@ -42,7 +42,7 @@ _ONLY_PAUSED: Final = ("log", "messages")
 _TRIAL_S: Final = 3
 _LOST_S: Final = 5
 """About what the faults of a short run cost."""
-_SECTIONS: Final = {100_000: "Long runs", 1_000_000: "A million operations"}
+_SECTIONS: Final = {100_000: "Long runs", 1_000_000: "Longer runs"}
 _POLL_S: Final = 0.25
 
 

@@ -54,12 +54,10 @@ def updated_readme(text: str, folder: Path) -> str:
 
 
 def updated_guide(text: str, folder: Path) -> str:
-    """Return the guide with the output of its commands. Its model is added to shop.py."""
+    """Return the guide with the output of its commands."""
 
     def updated(block: re.Match[str]) -> str:
-        if block[1] == "python" and "Workload.of" in block[2]:
-            with (folder / "shop.py").open("a") as file:
-                file.write(block[2])
+        edit(folder, block[1], block[2])
         if block[1] != "console":
             return block[0]
         commands = re.findall(r"(?m)^\$ (.*)", block[2])
@@ -67,6 +65,18 @@ def updated_guide(text: str, folder: Path) -> str:
         return f"```console\n{shown}```"
 
     return _BLOCK.sub(updated, text)
+
+
+def edit(folder: Path, language: str, block: str) -> None:
+    """Do what a block of the guide asks of the reader: add the model, or change the service."""
+    if language == "python" and "Workload.of" in block:
+        with (folder / "shop.py").open("a") as file:
+            file.write(block)
+    elif language == "diff":
+        old, new = ("".join(re.findall(rf"(?m)^[{sign}](.*\n)", block)) for sign in "-+")
+        service = folder / "shop_service.py"
+        assert old in service.read_text(), f"the service lacks {old!r}"
+        service.write_text(service.read_text().replace(old, new))
 
 
 def _excerpt(command: str, folder: Path) -> Iterator[str]:

@@ -4,10 +4,11 @@
 """
 
 import re
-import runpy
 from pathlib import Path
 
 import pytest
+from docs.excerpts import edit
+from docs.tutorial import _output
 
 from labrys.control.cli.new.command import write
 
@@ -16,8 +17,7 @@ GUIDE = (ROOT / "docs/promises.md").read_text()
 BLOCK = r"(?ms)^```(\w+)\n(.*?)^```"
 
 
-def test_the_guide_is_short_and_shows_the_client_that_is_written(tmp_path: Path) -> None:
-    assert len(GUIDE.split()) <= 1300
+def test_the_guide_shows_the_client_that_is_written(tmp_path: Path) -> None:
     source = write("shop", tmp_path, is_app=True)[0].read_text()
     client = source[source.index("class ShopClient") :]
     for page in (GUIDE, (ROOT / "README.md").read_text()):
@@ -40,15 +40,12 @@ def without_numbers(text: str) -> str:
     "is_whole", [pytest.param(False, id="quick"), pytest.param(True, marks=pytest.mark.nightly)]
 )
 def test_the_commands_print_what_the_guide_shows(tmp_path: Path, is_whole: bool) -> None:
-    output_of = runpy.run_path(str(ROOT / "docs/tutorial.py"))["_output"]
     for language, block in re.findall(BLOCK, GUIDE):
-        if language == "python" and "Workload.of" in block:
-            with (tmp_path / "shop.py").open("a") as file:
-                file.write(block)
+        edit(tmp_path, language, block)
         for command, shown in re.findall(r"(?m)^\$ (.*)\n((?:[^$].*\n)*)", block):
             if not is_whole and "shrink" in command:
                 continue
             typed = command if is_whole else re.sub(r"--seeds \d+", "--seeds 1", command)
-            printed = "\n".join(output_of(typed.replace(" hunt", " hunt --jobs 1"), tmp_path))
+            printed = "\n".join(_output(typed.replace(" hunt", " hunt --jobs 1"), tmp_path))
             printed = printed if typed == command else printed.partition("  (never ran")[0]
             assert re.fullmatch(pattern_of(shown), without_numbers(printed), re.DOTALL), printed

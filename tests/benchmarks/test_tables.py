@@ -46,7 +46,7 @@ def manual(tmp_path, monkeypatch):
         "Environments",
         "Load",
         "Long runs",
-        "A million operations",
+        "Longer runs",
         "Hunts of real applications",
         "After a finding",
     ],

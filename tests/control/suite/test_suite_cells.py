@@ -190,7 +190,7 @@ def test_suites_that_ci_runs_can_be_read(name: str) -> None:
 
 
 def test_file_in_the_documentation_can_be_read(tmp_path: Path) -> None:
-    page = (ROOT / "docs" / "suites.md").read_text()
+    page = (ROOT / "docs" / "suite-reference.md").read_text()
     (text,) = re.findall(r"```yaml\n(.*?)```", page, re.DOTALL)
     suite = read(tmp_path, text)
     assert {cell.spec.env for cell in suite.cells} == {"sim", "docker"}

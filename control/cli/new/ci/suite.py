@@ -20,7 +20,7 @@ from labrys.control.systems.user_code.file_names import is_file
 from labrys.workloads.registry import WORKLOADS
 
 _HEAD: Final = (
-    "# The nightly tests. See `labrys docs suites` for the other settings of this file.\n"
+    "# The nightly tests. See `labrys docs suite-reference` for the settings of this file.\n"
 )
 _REGRESSION_TESTS: Final = "regressions/*.yaml"
 _TIME_LIMIT_S: Final = 30
