@@ -7,12 +7,13 @@ import shutil
 from pathlib import Path
 
 import pytest
+from tests.released.stored import STORED
 
 from labrys.checkers.long import long_history
 from labrys.control.cli.main import main
 
 HERE = Path(__file__).parent
-(PLAIN,) = HERE.glob("stored/2209df6/results/lost-write/2*")
+(PLAIN,) = STORED.glob("2209df6/results/lost-write/2*")
 
 
 @pytest.fixture

@@ -11,6 +11,7 @@ from typing import Any
 import msgspec
 import pytest
 from tests.control.judging.flags import reading
+from tests.released.stored import STORED
 
 from labrys.checkers.checker import Limits
 from labrys.checkers.formats.packed import read_text
@@ -31,8 +32,7 @@ from labrys.control.spec.spec import resolve
 from labrys.control.store.files import history_files
 from labrys.control.store.run_directory import RunDirectory
 
-STORED = Path(__file__).parents[2] / "released" / "stored" / "2209df6" / "results"
-RUNS = sorted(path.parent for path in STORED.glob("*/2*/results.json"))
+RUNS = sorted(path.parent for path in STORED.glob("2209df6/results/*/2*/results.json"))
 
 
 def judged(run: RunDirectory, *, as_long: bool) -> dict[str, CheckResult]:

@@ -4,12 +4,12 @@ import json
 import math
 import shutil
 import time
-from pathlib import Path
 
 import pytest
 from tests.control.suite.suite_command import SHORT, Suite
 from tests.control.suite.suite_summaries import summary
 from tests.control.suite.test_suite_bugs import STALE, invalid
+from tests.released.stored import STORED
 
 from labrys.control.base.interruption import Interruption
 from labrys.control.judging.failures.causes import stored_causes
@@ -18,7 +18,6 @@ from labrys.control.suite.bugs import bugs_of
 from labrys.control.suite.flags import Flags
 from labrys.control.suite.running import suite_and_print
 
-STORED = Path(__file__).parents[2] / "released/stored"
 MANY_ANOMALIES = STORED / "2209df6/results/torn-transaction/20261218T184806Z-1"
 LOST_WRITE = STORED / "f6de06e1/results/power/20261226T183701Z-1"
 LOSES_WRITES = f"{SHORT}seed: 1\ninclude: [{{bug: lose-tail, faults: kill, no_invariants: true}}]"

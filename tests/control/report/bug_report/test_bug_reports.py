@@ -6,12 +6,12 @@ import shutil
 from pathlib import Path
 
 import pytest
+from tests.released.stored import STORED
 from tests.whole_runs import labrys
 
 from labrys.control.cli.main import main
 from labrys.control.report.bug_report import write_bug_report
 
-STORED = Path(__file__).parents[3] / "released/stored"
 INVALID = [
     file.parent
     for file in sorted(STORED.glob("*/results/*/2*/results.json"))

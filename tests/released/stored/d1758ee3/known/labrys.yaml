@@ -1,2 +1,0 @@
-known_bugs:
-  - {name: "linearizable:lost", tests: ["forgetful"], faults: ["kill"]}

@@ -1,2 +1,0 @@
-- {at_s: 0.5, hold_s: 0.5, kind: partition, options: {shapes: [isolate-leader]}}
-- {at_s: 1.4, hold_s: 0.4, kind: kill, options: {targets: [leader]}}
