@@ -94,7 +94,7 @@ def measured(case: dict[str, Any], seconds: float, folder: Path) -> bool:
 
     results = run_test(
         spec, folder, interruption=Interruption(), say=lambda line: None, watch=watch, draw=False
-    ).results
+    ).results.as_dict()
     if results["verdict"] != "valid":
         checks = [each["summary"] for each in results["checkers"].values()]
         print(f"{spec.nodes} nodes: {results['verdict']}: {results['errors'] or checks}")

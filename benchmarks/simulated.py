@@ -57,12 +57,12 @@ def _pairs(options: argparse.Namespace) -> bool:
                 read_digests(first.run.path),
                 difference_between(first.run, second.run),
             )
-        verdict = first.results["verdict"]
+        verdict = first.results.verdict_or_error.value
         seen.update({"equal": difference is None, verdict: 1, "lives": len(lives)})
         seen["calls"] += sum(life.marks[-1].calls for life in lives if life.marks)
         if difference or verdict != "valid":
             why = difference or reason(first.results)
-            print(f"seed {seed}  {verdict}  {why}\n  {first.results['rerun']}", flush=True)
+            print(f"seed {seed}  {verdict}  {why}\n  {first.results.rerun}", flush=True)
     cpu_s = int.from_bytes(os.read(counter, 8), sys.byteorder) / 1e9
     counts = ", ".join(f"{count} {what}" for what, count in sorted(seen.items()))
     print(f"{options.seeds} pairs: {counts}; {cpu_s / options.seeds / 2:.1f} CPU s a run")

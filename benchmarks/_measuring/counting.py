@@ -40,7 +40,7 @@ def _count_into(path: str) -> None:
     count(Deployment, "boot", lambda *_: SET_UP)
     count(OwnMachine, "_begin_life", lambda _, machine: START * (machine.name != CLIENTS))
     count(Interpreter, "_begin", lambda _, __, op: OPERATION * op.is_client)
-    count(Player, "play", lambda run, *_: RUN + FINDING * (run.results["verdict"] == "invalid"))
+    count(Player, "play", lambda run, *_: RUN + FINDING * (run.results.verdict == "invalid"))
 
 
 def _repeat_place(place: int) -> None:

@@ -14,6 +14,7 @@ from benchmarks._measuring.commits import install_commit
 from benchmarks._measuring.running import has_announced_finding, json_lines, run_until
 
 from labrys.control.judging.failures.names import sentences_of
+from labrys.control.store.results import decode_results
 
 
 class Run(NamedTuple):
@@ -73,7 +74,11 @@ class Labrys(NamedTuple):
         results = json.loads(done.stdout or "{}").get("results")
         if results is None:
             return Run(spec["seed"], "error", (), done.stderr.strip())
-        failures = [*sentences_of(results)] if results["verdict"] == "invalid" else []
+        failures = (
+            [*sentences_of(decode_results(json.dumps(results)))]
+            if results["verdict"] == "invalid"
+            else []
+        )
         return Run(spec["seed"], results["verdict"], failures, "; ".join(results["errors"]))
 
     def hunt(

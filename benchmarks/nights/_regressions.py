@@ -1,6 +1,5 @@
 """Hunts and shrinks each bug, and then runs its regression test on edited programs."""
 
-import json
 import math
 import shutil
 from collections import Counter
@@ -23,6 +22,7 @@ from labrys.control.judging.failures.names import (
     named_failures,
     sentences_of,
 )
+from labrys.control.store.results import decode_results
 
 _HUNT_S, _SHRINK_S = 120, 20
 """The CPU time for hunting and for shrinking one bug."""
@@ -126,7 +126,7 @@ def hunted(bug: Bug, folder: Path, seed: int) -> Path | None:
 
 
 def _names_the_cause(bug: Bug, run: Path) -> bool:
-    results = json.loads((run / "results.json").read_text())
+    results = decode_results((run / "results.json").read_text())
     failure, finding = next(iter(failures_of(results).items()))
     needs = finding.data.get("needs")
     agrees = needs is not None and bug.is_caused_by(needs["kinds"])

@@ -214,7 +214,7 @@ def _run(
             outcome, spec, runs_dir, interruption, remarks.append, accept=hidden.update
         )
     results = outcome.results
-    verdict = Verdict(results["verdict"])
+    verdict = results.verdict_or_error
     if not keep(verdict) and outcome.run.path.exists():
         outcome.run.remove()
     is_valid = verdict is Verdict.VALID
@@ -223,8 +223,8 @@ def _run(
         "" if is_valid else text.reason(results),
         "" if is_valid else _shortened("\n".join(text.verdict_tree(results))),
         path=str(outcome.run.path) if keep(verdict) else None,
-        interrupted=results["interrupted"],
-        rerun=results["rerun"],
+        interrupted=results.interrupted,
+        rerun=results.rerun,
         kinds=kinds_of(results),
         failures=tuple(named_failures(results)),
         _is_harmless=is_harmless(results),
@@ -233,7 +233,7 @@ def _run(
         hidden=hidden,
         contention=None if backend_of(spec.env).is_simulated else contention(),
         figures=figures_of(results),
-        is_partial=bool(results.get("ended_at_violation") or results.get("ended_early")),
+        is_partial=results.ended_at_violation or bool(results.ended_early),
     )
 
 

@@ -51,7 +51,7 @@ def short_tests(run: RunDirectory, failure: Failure) -> list[Spec]:
 
     Raises UsageError.
     """
-    found = first_finding(failure, run, run.read_results() or {})
+    found = first_finding(failure, run, run.stored_results())
     assert found is not None, "the run shows its failure"
     finding, shown_s = found[0], found[1].ended_s
     if (spec := run.spec()).moves is not None:

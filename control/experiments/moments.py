@@ -1,23 +1,20 @@
 """When a failure showed in a run, and whether its requests overlapped."""
 
-from collections.abc import Mapping
 from datetime import datetime
 from itertools import pairwise
-from typing import Any
 
 from labrys.checkers.history import MAIN, History
 from labrys.checkers.verdict import Finding
+from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
 
 
-def shown_s(
-    run: RunDirectory, results: Mapping[str, Any], history: History, finding: Finding
-) -> float:
+def shown_s(run: RunDirectory, results: Results, history: History, finding: Finding) -> float:
     """Return when a finding showed, in seconds since the main phase began."""
     if finding.ops:
         return _completed_s(history, finding) - main_began_s(history)
-    zero = datetime.fromisoformat(results["started_at"])
-    return _logged_s(run, finding, zero, otherwise=results["duration_s"]) - main_began_s(history)
+    zero = results.zero
+    return _logged_s(run, finding, zero, otherwise=results.duration_s or 0) - main_began_s(history)
 
 
 def main_began_s(history: History) -> float:

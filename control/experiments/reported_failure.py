@@ -13,4 +13,4 @@ def reported_failure(run: RunDirectory) -> Failure | None:
     """
     if small := read_optional(run.path / SMALL_CASE, Case):
         return failure(small.checker, small.finding)
-    return next(iter(failures_of(run.read_results() or {"checkers": {}})), None)
+    return next(iter(failures_of(run.stored_results())), None)

@@ -148,7 +148,7 @@ class Runner:
     @property
     def is_cut(self) -> bool:
         """Whether that run has had only a part of its final phase."""
-        timings = (self.failed.read_results() or {})["timings"]
+        timings = self.failed.stored_results().timings
         return self.has_hurried or timings.get("final_s", 0) >= self._failed_final_s
 
     def complete(self, found: Found) -> Found:
@@ -265,8 +265,8 @@ def _matched(failure: Failure, spec: Spec, outcome: Outcome) -> Tried:
         sighting,
         related[0][0] if related and sighting is None else None,
         has_passed=not has_failed and _could_have_shown(failure, outcome),
-        has_error=bool(results["errors"]),
-        error="".join(results["errors"][:1]).partition("\n")[0],
+        has_error=bool(results.errors),
+        error="".join(results.errors[:1]).partition("\n")[0],
         strikes=strikes_of(outcome.run, key, with_calls=has_failed),
         has_hurried=outcome.has_hurried,
         has_overlap=has_failed and has_overlap(outcome.run.read_history()),
@@ -276,8 +276,8 @@ def _matched(failure: Failure, spec: Spec, outcome: Outcome) -> Tried:
 
 def _could_have_shown(failure: Failure, outcome: Outcome) -> bool:
     """Whether a run without this failure came to its end, and was checked for the failure."""
-    results = outcome.run.stored_results()
-    if results.errors or results.ended_at_violation or VIOLATION in kinds_of(outcome.results):
+    results = outcome.results
+    if results.errors or results.ended_at_violation or VIOLATION in kinds_of(results):
         return False
     check = results.checkers.get(failure.checker)
     return check is None or check.is_vacuous or check.verdict in (Verdict.VALID, Verdict.INVALID)

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from labrys.control.base.interruption import Interruption
 from labrys.control.base.temporary import temporary_folder
 from labrys.control.experiments.player import Player
-from labrys.control.experiments.replay.replay import difference_between, ended_early
+from labrys.control.experiments.replay.replay import difference_between
 from labrys.control.run.lifecycle import Outcome
 from labrys.control.store.files.digests import DIGESTS
 from labrys.control.store.run_directory import RunDirectory
@@ -37,11 +37,11 @@ def repetition_of(
 ) -> Repetition:
     """Compare a run with a second one, unless it cannot be compared or either is interrupted."""
     results = run.read_results()
-    if results is None or results["interrupted"] or not can_be_compared(run):
+    if results is None or results.interrupted or not can_be_compared(run):
         return Repetition()
-    goes_on = not ended_early(results) if to_the_end is None else to_the_end
+    goes_on = not results.ended_at_violation if to_the_end is None else to_the_end
     with from_nothing(run, stop, to_the_end=goes_on, is_judged=False) as again:
-        if again.results["interrupted"]:
+        if again.results.interrupted:
             return Repetition()
         difference = difference_between(run, again.run)
     return Repetition(difference is None, difference)

@@ -1,8 +1,7 @@
 """Finds a failure in a run: when it happened, and which operations show it."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from functools import partial
-from typing import Any
 
 import msgspec
 
@@ -17,6 +16,7 @@ from labrys.control.judging.failures.names import Failure, failures_of, findings
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.store.plans import operations_in
+from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
 from labrys.workloads.generator.operation_plan import PlannedOperation
 
@@ -40,13 +40,13 @@ class Sighting(msgspec.Struct, frozen=True):
     """Where each fault fell that waited for an event."""
 
 
-def failure_of(results: Mapping[str, Any]) -> Failure | None:
+def failure_of(results: Results) -> Failure | None:
     """Return the first way in which a run failed; None if it is not invalid."""
     return next(iter(failures_of(results)), None)
 
 
 def first_finding(
-    failure: Failure, run: RunDirectory, results: Mapping[str, Any], history: History | None = None
+    failure: Failure, run: RunDirectory, results: Results, history: History | None = None
 ) -> tuple[Finding, Sighting] | None:
     """Return the first occurrence of this failure in a run, without its steps; or None.
 
@@ -64,7 +64,7 @@ def first_finding(
     return first, Sighting(first.message.splitlines()[0], first.key, ended_s(first), ops)
 
 
-def sighting_of(failure: Failure, run: RunDirectory, results: Mapping[str, Any]) -> Sighting | None:
+def sighting_of(failure: Failure, run: RunDirectory, results: Results) -> Sighting | None:
     """Return the first occurrence of this failure in a run, or None."""
     if not any(failure.is_shown_by(each) for each, _ in findings_of(results)):
         return None

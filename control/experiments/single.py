@@ -1,7 +1,7 @@
 """`labrys test`: run one test, and print its progress and its result."""
 
 import sys
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
@@ -24,6 +24,7 @@ from labrys.control.run.known_faults import obstacles_of_faults as _tried
 from labrys.control.spec.compose.file import cluster_of
 from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, fetch_for, rerun_command
+from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems.roles.stack import images_of
 from labrys.control.systems.user_code.file_names import short_name
@@ -89,14 +90,14 @@ def run_and_print(
     return outcome.exit_code
 
 
-def json_facts(run: RunDirectory, results: Mapping[str, Any], code: int) -> dict[str, Any]:
+def json_facts(run: RunDirectory, results: Results, code: int) -> dict[str, Any]:
     """Return what `--json` prints about a run."""
     return {
         "path": str(run.path),
-        "verdict": results["verdict"],
+        "verdict": results.verdict,
         "exit": code,
-        "seed": results["seed"],
-        "results": results,
+        "seed": results.seed,
+        "results": results.as_dict(),
     }
 
 

@@ -1,14 +1,14 @@
 """The runs that the workers of a command have begun. It removes those and no others."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
 
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import Verdict
 from labrys.control.base.temporary import temporary_folder
 from labrys.control.experiments.work import counts_of
+from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
 
 
@@ -41,16 +41,16 @@ def taken(link: Path) -> RunDirectory | None:
     return run
 
 
-def tried_until_stop(results: Mapping[str, Any]) -> str:
+def tried_until_stop(results: Results) -> str:
     """Say what a run that was stopped had tried, given that it is not a finding."""
     operations, faults = counts_of(results)
-    if not results["checkers"]:
+    if not results.checkers:
         return "it was stopped before anything could be checked"
     if not (operations or faults):
         return "it had not sent any operation yet"
     kinds = ", ".join(f"{kind} {count}" for kind, count in faults.items())
     tried = f"{counted(operations, 'operation')} and {counted(sum(faults.values()), 'fault')}"
     found = "no violation was found so far, but the final checks were not completed"
-    if results["verdict"] == Verdict.INVALID:
+    if results.verdict is Verdict.INVALID:
         found = "it has failed only in a way that may be a known bug"
     return f"{tried}{f' ({kinds})' * bool(kinds)}; {found}"

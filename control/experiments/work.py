@@ -4,14 +4,14 @@ Experiments are limited by this estimate instead of a clock, so that they do the
 machine. For a small Python service, a unit is about a CPU millisecond.
 """
 
-from collections.abc import Mapping
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from labrys.checkers.run import evidence
 from labrys.checkers.run.coverage import FaultCoverage
 from labrys.checkers.support.fault_effects import effects_of_kind
 from labrys.control.judging.rules.in_force import applied
 from labrys.control.nemesis.ledger import read_ledger
+from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
 
 _PER_START: Final = 100
@@ -31,31 +31,27 @@ class Counts(NamedTuple):
     """By kind."""
 
 
-def counts_of(results: Mapping[str, Any]) -> Counts:
+def counts_of(results: Results) -> Counts:
     """Return the counts in the results of a run."""
-    kinds = _data(results, FaultCoverage.name).get("kinds", {})
+    kinds = results.data_of(FaultCoverage.name).get("kinds", {})
     return Counts(
-        _data(results, evidence.NAME).get("whole", {}).get("operations", 0),
+        results.data_of(evidence.NAME).get("whole", {}).get("operations", 0),
         {kind: its["applied"] for kind, its in kinds.items() if its["applied"]},
     )
 
 
-def work_of(run: RunDirectory, results: Mapping[str, Any]) -> int:
+def work_of(run: RunDirectory, results: Results) -> int:
     """Return the work of a run: its starts of nodes, operations, faults and busy seconds."""
-    nodes, faults = len(results["nodes"]), applied([*read_ledger(run.ledger)])
+    nodes, faults = len(results.nodes), applied([*read_ledger(run.ledger)])
     operations = counts_of(results).operations
-    starts = nodes + len(_data(results, "logs").get("ends", ()))
+    starts = nodes + len(results.data_of("logs").get("ends", ()))
     starts += sum(
         len(fault.targets)
         for fault in faults
         if effects_of_kind(fault.kind, is_own=fault.shadows_built_in).ends_process
     )
-    main_s = results["duration_s"] - sum(results["timings"].get(each, 0) for each in _WAITS)
+    main_s = (results.duration_s or 0) - sum(results.timings.get(each, 0) for each in _WAITS)
     busy_s = min(main_s, operations + len(faults))  # A second without any step is idle.
-    seconds: float = min(results["duration_s"], busy_s + _IDLE_MAX_S)
+    seconds: float = min((results.duration_s or 0), busy_s + _IDLE_MAX_S)
     steps = starts * _PER_START + operations * _PER_OPERATION + len(faults) * _PER_FAULT
     return steps + nodes * round(_PER_NODE_AND_SECOND * seconds)
-
-
-def _data(results: Mapping[str, Any], checker: str) -> Any:
-    return results["checkers"].get(checker, {}).get("data", {})

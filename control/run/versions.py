@@ -50,23 +50,24 @@ def why(before: RunDirectory, after: RunDirectory) -> str:
     old, new = read_tested(before.path), read_tested(after.path)
     if not found and old and new and old.project != new.project:  # a program may look at that
         found = [(f"only the project's location ({old.project}, now {new.project})")]
-    return _in_words((before.read_results() or {}).get("versions"), found)
+    return _in_words(before.stored_results().versions, found)
 
 
 def changed_between(before: RunDirectory, after: RunDirectory) -> list[str]:
     """Return what differs between two runs beside their specs, the user's code first."""
     old, new = read_tested(before.path), read_tested(after.path)
-    was, now = before.read_results() or {}, after.read_results() or {}
-    has_failed = now.get("verdict") == Verdict.ERROR.value
+    was, now = before.stored_results(), after.stored_results()
+    has_failed = now.verdict is Verdict.ERROR
     own = [*_of_tested(old, new, has_failed=has_failed)] if old and new else []
-    if was.get("environment") != now.get("environment"):  # only some know the nodes' files
-        was, now = _without_nodes(was), _without_nodes(now)
-    return list(dict.fromkeys([*own, *_of_versions(was, now)]))  # a program may be in both
+    both = was.versions, now.versions
+    if was.environment != now.environment:  # only some know the nodes' files
+        both = _without_nodes(was.versions), _without_nodes(now.versions)
+    return list(dict.fromkeys([*own, *_of_versions(*both)]))  # a program may be in both
 
 
 def installs_differ(before: RunDirectory, after: RunDirectory) -> bool:
     """Whether `install` gave the nodes different files, although it had the same inputs."""
-    was, now = ((run.read_results() or {}).get("versions") or {} for run in (before, after))
+    was, now = (run.stored_results().versions for run in (before, after))
     old, new = read_tested(before.path), read_tested(after.path)
     if was.get("labrys") != now.get("labrys") or (old and new and any(_of_tested(old, new))):
         return False
@@ -79,8 +80,8 @@ def changed_here(run: RunDirectory) -> list[str]:
     own: list[str] = []
     if (old := read_tested(run.path)) is not None:
         own += _of_tested(old, record_of(run.path, run.spec(), run.files_now().values()))
-    was = _without_nodes(run.read_results() or {})
-    return [*own, *_of_versions(was, {"versions": versions()})]
+    was = _without_nodes(run.stored_results().versions)
+    return [*own, *_of_versions(was, versions())]
 
 
 def listed(found: Sequence[str]) -> str:
@@ -88,10 +89,10 @@ def listed(found: Sequence[str]) -> str:
     return ", ".join([*found[:_NAMED_MAX], *([f"{more} more packages or files"] * (more > 0))])
 
 
-def _in_words(old: Mapping[str, str] | None, found: Sequence[str]) -> str:
+def _in_words(old: Mapping[str, str], found: Sequence[str]) -> str:
     if found:
         return f"Changed since then: {listed(found)}"
-    if old is None:
+    if not old:
         return "The run may have been recorded by another version of labrys."
     if "native kernel" in old:
         return (
@@ -101,12 +102,9 @@ def _in_words(old: Mapping[str, str] | None, found: Sequence[str]) -> str:
     return "labrys, Python, all packages and the program are the same as in the original run"
 
 
-def _without_nodes(results: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the `versions` of results without those that only a simulated run has."""
-    if "versions" not in results:
-        return {}
-    ours = takewhile(lambda pair: pair[0] != _ALL_FILES, results["versions"].items())
-    return {"versions": dict(ours)}
+def _without_nodes(versions: Mapping[str, str]) -> dict[str, str]:
+    """Return the versions without those that only a simulated run has."""
+    return dict(takewhile(lambda pair: pair[0] != _ALL_FILES, versions.items()))
 
 
 def _of_tested(old: Tested, new: Tested, *, has_failed: bool = False) -> Iterator[str]:
@@ -134,11 +132,11 @@ def _are_alike(checksum: str, other: str) -> bool:
     return checksum.startswith(other) or other.startswith(checksum)
 
 
-def _of_versions(was: Mapping[str, Any], now: Mapping[str, Any]) -> list[str]:
-    if "versions" not in was or "versions" not in now:
+def _of_versions(was: Mapping[str, str], now: Mapping[str, str]) -> list[str]:
+    if not (was and now):
         return []
     found = []
-    for name, before, after in _paired(was["versions"], now["versions"]):
+    for name, before, after in _paired(was, now):
         if before != after and name == _FEATURES and before and after:
             had, has = {*before.split()}, {*after.split()}
             words = (f"{'+' if one in has else '-'}{one}" for one in sorted(had ^ has))

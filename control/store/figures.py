@@ -1,9 +1,10 @@
 """The performance figures of a run, which a suite keeps even if it deletes the run."""
 
-from collections.abc import Mapping
-from typing import Annotated, Any, Final
+from typing import Annotated, Final
 
 import msgspec
+
+from labrys.control.store.results import Results
 
 Figures = dict[str, Annotated[float, msgspec.Meta(ge=0, le=1e15)]]
 """By name. The name of a latency ends with its operation, as in `p50_ms:read`."""
@@ -15,12 +16,10 @@ _OF_OUTAGES: Final = (
 )  # fmt: skip
 
 
-def figures_of(results: Mapping[str, Any]) -> Figures:
-    """Return the figures in the content of `results.json`, without those that it lacks."""
-    perf, availability = (
-        results["checkers"].get(name, {}).get("data", {}) for name in ("perf", "availability")
-    )
-    peak_bytes = max(results.get("peak_memory_bytes", {}).values(), default=None)
+def figures_of(results: Results) -> Figures:
+    """Return the figures in the results of a run, without those that it lacks."""
+    perf, availability = (results.data_of(name) for name in ("perf", "availability"))
+    peak_bytes = max(results.peak_memory_bytes.values(), default=None)
     with_timeouts = perf.get("latency_with_timeouts_ms", {})
     answered = availability.get("answered_rate") if perf else None
     found = {
@@ -40,7 +39,7 @@ def figures_of(results: Mapping[str, Any]) -> Figures:
         **{name: availability.get(name) for name in _OF_OUTAGES},
         "availability": answered,
         "least_availability": answered and min(answered, availability.get("time_served", 1)),
-        "recovery_s": availability.get("recovery_s") if results.get("faults") else None,
+        "recovery_s": availability.get("recovery_s") if results.faults else None,
         "memory_mib": peak_bytes and peak_bytes / 2**20,
     }
     return {name: round(value, 6) for name, value in found.items() if value is not None}

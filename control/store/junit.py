@@ -13,6 +13,7 @@ from typing import Any
 
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.base.secrets.masking import masked
+from labrys.control.store.results import Results
 
 _OUTPUT_CHARS_MAX = 8192
 
@@ -82,17 +83,17 @@ class Suite:
         return document + b"\n"
 
 
-def junit_xml(results: Mapping[str, Any], checkers: Mapping[str, CheckResult]) -> bytes:
-    """Return the document for the content of results.json and its checkers."""
+def junit_xml(results: Results, checkers: Mapping[str, CheckResult]) -> bytes:
+    """Return the document for the results of a run and its checkers."""
     names = ("seed", "rerun", "environment", "workload", "bug")
-    suite = Suite(results["name"], {name: results[name] for name in names})
+    suite = Suite(results.name or "", {name: getattr(results, name) for name in names})
     for name, result in checkers.items():
         findings = [finding.message for finding in result.findings]
         detail = "\n".join([result.summary, *findings, result.hint or ""]).strip()
         suite.case(name, result.verdict, result.reason, detail)
-    for number, error in enumerate(results["errors"], start=1):
+    for number, error in enumerate(results.errors, start=1):
         suite.case(f"rig-{number}", Verdict.ERROR, error.splitlines()[0], error)
-    return suite.document(seconds=results["duration_s"], started_at=results["started_at"])
+    return suite.document(seconds=results.duration_s or 0, started_at=results.started_at or "")
 
 
 def _text(value: object) -> str:

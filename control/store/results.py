@@ -1,13 +1,14 @@
 """`results.json`: how a run ended."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
+from msgspec.structs import replace
 
 from labrys.checkers.support.ranking import in_ranked_order
-from labrys.checkers.verdict import CheckResult, Verdict, conclude_verdict
+from labrys.checkers.verdict import CheckResult, Finding, Verdict, conclude_verdict
 from labrys.control.store.earlier import migrated, migrated_outage
 from labrys.control.store.files.masked_results import masked_results
 from labrys.control.store.files.samples import Amount
@@ -115,8 +116,39 @@ class Results(msgspec.Struct, frozen=True):
             **fields,
         )
 
+    @property
+    def verdict_or_error(self) -> Verdict:
+        """The verdict; a run without one counts as an error."""
+        return Verdict.ERROR if self.verdict is None else self.verdict
+
+    @property
+    def zero(self) -> datetime:
+        """`started_at` as a time. Raises ValueError if the run has none."""
+        return datetime.fromisoformat(self.started_at or "")
+
+    def data_of(self, checker: str) -> dict[str, Any]:
+        """Return the figures of a checker; none if it has not run."""
+        return self.checkers[checker].data if checker in self.checkers else {}
+
+    def with_findings(self, change: Callable[[Finding], Finding | None]) -> "Results":
+        """Return them with each finding changed, or left out if `change` returns None."""
+        checkers = {
+            name: replace(check, findings=tuple(filter(None, map(change, check.findings))))
+            for name, check in self.checkers.items()
+        }
+        return replace(self, checkers=checkers)
+
+    def without_credentials(self) -> "Results":
+        """Return them as they may be stored and printed."""
+        return msgspec.convert(masked_results(self), Results)
+
     def as_dict(self) -> dict[str, Any]:
-        """Return the content of the file, as JSON values without credentials."""
-        content = masked_results(self)
+        """Return the content of the file, as JSON values."""
+        content: dict[str, Any] = msgspec.json.decode(msgspec.json.encode(self))
         content["checkers"] = content.pop("checkers")  # the long part last
         return content
+
+
+def decode_results(content: bytes | str) -> Results:
+    """Read a `results.json` of any release. Raises what `msgspec.json.decode` raises."""
+    return msgspec.json.decode(content, type=Results)

@@ -27,7 +27,7 @@ from labrys.control.spec.project.tested import TESTED, read_tested
 from labrys.control.spec.yaml_file import load_yaml
 from labrys.control.store import run_state
 from labrys.control.store.files.log_times import Bend, bends, straightened
-from labrys.control.store.results import Results
+from labrys.control.store.results import Results, decode_results
 
 T = TypeVar("T")
 
@@ -145,7 +145,7 @@ def _read_results(path: Path, goes_on: bool, notices: list[str]) -> Results:
     if data is None:
         return Results()
     try:
-        return msgspec.json.decode(data, type=Results)
+        return decode_results(data)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         notices.append(
             f"results.json is damaged ({error}){_versions(path)}, so its contents are not shown"

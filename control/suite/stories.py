@@ -104,14 +104,14 @@ def _from_simulator(
     if not (run.path / REGRESSION).exists():
         examined = examine_in_simulator(run, name, interruption, lambda line: None, until_s)
         reason = examined.no_cause or reason
-    if needs_in_words(results := run.read_results() or {}, name):
+    if needs_in_words(results := run.stored_results(), name):
         return sentences_of(results)[name]
     why_not(reason)
     return None
 
 
 def _narrow_names(run: RunDirectory, name: str) -> list[str]:
-    named = (each for each in named_failures(run.read_results() or {}) if each.name == name)
+    named = (each for each in named_failures(run.stored_results()) if each.name == name)
     return [f"to accept only this bug, list {each.narrow_name}" for each in named if each.label]
 
 
@@ -165,7 +165,7 @@ def with_bug_reports(summary: Summary, folder: Path, say: Callable[[str], None])
 
 def _write_report_of(run: Path, name: str) -> Path:
     """Write the report of one failure. The run's main failure may be another bug."""
-    failures = failures_of(RunDirectory(run).read_results() or {"checkers": {}})
+    failures = failures_of(RunDirectory(run).stored_results())
     main = reported_failure(RunDirectory(run))
     others = [each for each in failures if each != main]
     if main is not None and main not in failures:  # The small test has named it more exactly.

@@ -99,7 +99,7 @@ def assert_survives(cluster):
 def test_a_shape_runs_with_partition_and_kill(shapes, shape, env, tmp_path):
     with started(shape, tmp_path, env) as cluster:
         assert_survives(cluster)
-    assert cluster.run.read_results()["verdict"] == "valid"
+    assert cluster.run.results_json()["verdict"] == "valid"
     if shape == "built":
         built = [key[1] for key in contents.known if key[0] == "built"]
         docker("rmi", *(built if env == "sim" else ["built-a", "built-b"]))
@@ -154,7 +154,7 @@ def test_the_same_stack_in_the_simulation(shapes, tmp_path, monkeypatch, tmp_pat
     with started("stack", tmp_path, "sim") as cluster:
         assert cluster.spec.services == ["app:1", "app:2", "db"]
         assert_survives(cluster)  # the nodes need the agent that shares the network of app:1
-    assert cluster.run.read_results()["verdict"] == "valid"
+    assert cluster.run.results_json()["verdict"] == "valid"
     assert (cluster.run.path / "services/agent/log").exists()
 
 

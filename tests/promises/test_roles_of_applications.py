@@ -115,7 +115,7 @@ def test_the_fixture_restarts_such_a_worker_too(tmp_path, env):
     system = str(tmp_path / "jobs.py")
     with labrys.cluster(system=system, env=env, seed=1, runs_dir=tmp_path) as cluster:
         cluster.client().submit("a")
-    assert cluster.run.read_results()["verdict"] == "valid"
+    assert cluster.run.results_json()["verdict"] == "valid"
 
 
 NEEDS_DATABASE = f"""

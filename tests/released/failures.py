@@ -15,6 +15,7 @@ from pathlib import Path
 from tests.released.stored import STORED
 
 from labrys.control.judging.failures.names import named_failures
+from labrys.control.store.results import decode_results
 
 LIST = Path(__file__).with_name("failures.json")
 PINNED = json.loads(LIST.read_text())
@@ -22,8 +23,8 @@ PINNED = json.loads(LIST.read_text())
 
 def outcome(printed):
     """The verdict in what a command prints with `--json`, and then the names of the failures."""
-    results = json.loads(printed.splitlines()[0])
-    return [results["verdict"], *(each.narrow_name for each in named_failures(results))]
+    results = decode_results(printed.splitlines()[0])
+    return [results.verdict, *(each.narrow_name for each in named_failures(results))]
 
 
 def recheck(run):

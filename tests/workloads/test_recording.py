@@ -226,7 +226,7 @@ def test_run_whose_calls_are_gone_is_not_valid(tmp_path):
         draw=False,
     )
     paths = [str(outcome.run.path)]
-    assert outcome.results["checkers"]["responses"]["verdict"] == "valid"
+    assert outcome.results.checkers["responses"].verdict == "valid"
     assert check_paths(paths, tmp_path, reading(), as_json=True) == 0
     (outcome.run.path / "calls.jsonl").unlink()
     assert check_paths(paths, tmp_path, reading(), as_json=True) == 3

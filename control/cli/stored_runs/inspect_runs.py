@@ -74,7 +74,7 @@ def show_run(reference: str, runs_dir: Path, *, as_json: bool) -> None:
     if as_json:
         told: dict[str, Any] = {"verdict": None}
         if results is not None:
-            told = {**results, **_commands(run), **text.run_json(run.path)}
+            told = {**run.results_json(), **_commands(run), **text.run_json(run.path)}
         elif status is not None:
             told["progress"] = status
         click.echo(msgspec.json.encode({**told, "tested": read_tested(run.path)}))
@@ -99,7 +99,7 @@ def show_file(run: RunFiles, *, as_json: bool) -> None:
     if as_json:
         anomalies = [anomaly_json(data, anomaly) for anomaly in data.anomalies]
         more = {"readings": run.read_as, "notices": data.notices, "anomalies": anomalies}
-        click.echo(msgspec.json.encode({**run.results.as_dict(), **more}))
+        click.echo(msgspec.json.encode({**run.results.without_credentials().as_dict(), **more}))
     else:
         click.echo(text.page_text(run, data, color=True))
 

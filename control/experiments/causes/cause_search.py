@@ -7,8 +7,8 @@ variant without its faults, with several seeds. The failure is said to *need* th
 also stayed away with each other kind of fault in their place, and in bursts of racing requests.
 """
 
-from collections.abc import Iterator, Mapping
-from typing import Any, Final, NamedTuple
+from collections.abc import Iterator
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
@@ -33,6 +33,7 @@ from labrys.control.nemesis.timing.fault_plan import PlannedFault
 from labrys.control.nemesis.timing.moves import moves
 from labrys.control.spec.spec import Spec
 from labrys.control.store.plans import moves_in
+from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems.registry import faults_in_file_of
 
@@ -73,7 +74,7 @@ def variant_of(run: RunDirectory, whole: Spec, finding: Finding, needs: Needs) -
     """Return the smallest variant of a run that its experiments have seen fail."""
     if needs.excerpt is None:
         return needs.applied_to(whole)
-    ended_s = shown_s(run, run.read_results() or {}, run.read_history(), finding)
+    ended_s = shown_s(run, run.stored_results(), run.read_history(), finding)
     excerpts = _excerpts(Excerpts(run, whole, finding, ended_s), needs.fault)
     return needs.applied_to(excerpts[needs.excerpt])
 
@@ -105,7 +106,7 @@ class CauseSearch:
         self,
         runner: Runner,
         run: RunDirectory,
-        results: Mapping[str, Any],
+        results: Results,
         finding: Finding,
         known: Needs | None = None,
         *,

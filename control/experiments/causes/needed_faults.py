@@ -1,9 +1,9 @@
 """Looks for the cause of a stored run's failure, and writes it into the run's results."""
 
 import threading
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
-from typing import Any, Final
+from typing import Final
 
 import msgspec
 
@@ -38,6 +38,7 @@ from labrys.control.report.page import write_report
 from labrys.control.run.lifecycle import Outcome
 from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
+from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
 
 FINDINGS_MAX: Final = 3
@@ -47,13 +48,13 @@ _NAMED_BY_PLACE: Final = ("logs", "error")
 """The name of a crash already says where it happened."""
 
 
-def needs_of(results: Mapping[str, Any], failure: Failure) -> Needs | None:
+def needs_of(results: Results, failure: Failure) -> Needs | None:
     """Return what experiments have found out about a failure of a run, if anything."""
     stored = failures_of(results)[failure].data.get("needs")
     return None if stored is None else msgspec.convert(stored, Needs)
 
 
-def needs_in_words(results: Mapping[str, Any], name: str) -> str:
+def needs_in_words(results: Results, name: str) -> str:
     """Return the sentence that `prove_cause` has added to the headline of a failure, if any."""
     named = (each for failure, each in failures_of(results).items() if failure.name == name)
     return next((str(finding.data.get("needs_in_words", "")) for finding in named), "")
@@ -110,13 +111,13 @@ def prove_cause(
     return None
 
 
-def examinable(run: RunDirectory, name: str) -> tuple[dict[str, Any], Failure]:
+def examinable(run: RunDirectory, name: str) -> tuple[Results, Failure]:
     """Return the results of a run and its failure, if experiments are possible. Raises NoCause."""
     results = run.read_results()
     named = [each for each in failures_of(results) if each.name == name] if results else []
     if results is None or not named:
         raise NoCause("the run has no stored violation with that name")
-    if not backend_of(results["environment"]).is_simulated:
+    if not backend_of(results.environment).is_simulated:
         raise NoCause("a run on real nodes cannot be repeated exactly")
     if not can_be_loaded(run):
         raise NoCause(TOO_LONG)
@@ -125,10 +126,10 @@ def examinable(run: RunDirectory, name: str) -> tuple[dict[str, Any], Failure]:
 
 @contextmanager
 def runner_of(
-    results: Mapping[str, Any], failure: Failure, stop: threading.Event, player: Player | None
+    results: Results, failure: Failure, stop: threading.Event, player: Player | None
 ) -> Iterator[Runner]:
     """Yield a runner whose runs are temporary, and end like the run that has these results."""
-    to_the_end = not results.get("ended_at_violation")
+    to_the_end = not results.ended_at_violation
     with (
         temporary_folder("cause") as folder,
         runner_for(
@@ -140,7 +141,7 @@ def runner_of(
 
 def inherit_cause(shrunk: RunDirectory, original: RunDirectory, failure: Failure) -> bool:
     """Copy the cause of a run to its shrunk form, if it was proved with the same faults."""
-    earlier, results = original.read_results() or {}, shrunk.read_results() or {}
+    earlier, results = original.stored_results(), shrunk.stored_results()
     finding, needs = failures_of(earlier)[failure], needs_of(earlier, failure)
     if needs is None or needs.excerpt is None or failure not in failures_of(results):
         return False
@@ -157,7 +158,7 @@ def inherit_cause(shrunk: RunDirectory, original: RunDirectory, failure: Failure
 def borrow_cause(run: RunDirectory, failure: Failure, sentence: str) -> None:
     """Give the failure of a real run the cause that the simulator has shown for it."""
     said = f"In the simulator, {sentence[:1].lower()}{sentence[1:]}"
-    _amend(run, run.read_results() or {}, failure, None, said, "")
+    _amend(run, run.stored_results(), failure, None, said, "")
 
 
 def _steps_of(spec: Spec) -> list[tuple[str, object]]:
@@ -167,7 +168,7 @@ def _steps_of(spec: Spec) -> list[tuple[str, object]]:
     return [(op.f, op.key) for op in spec.operations or ()]
 
 
-def unexplained(results: Mapping[str, Any], given: Collection[str]) -> list[str]:
+def unexplained(results: Results, given: Collection[str]) -> list[str]:
     """Return the failures that only their cause could match with a narrow name that is `given`."""
     asked = {broader_name(name) for name in given} - {*given}
     return [each.name for each in named_failures(results) if each.name in asked and not each.label]
@@ -197,12 +198,12 @@ def narrow_names_in(spec: Spec, name: str, moves: int, player: Player) -> dict[s
     with temporary_folder("again") as folder:
         run = player.in_folder(folder).play(spec, Interruption(), to_the_end=True, moves=moves).run
         prove_cause(run, name, threading.Event(), player=player)
-        return narrow_names_of(named_failures(run.read_results() or {}))
+        return narrow_names_of(named_failures(run.stored_results()))
 
 
 def _amend(
     run: RunDirectory,
-    results: dict[str, Any],
+    results: Results,
     failure: Failure,
     needs: Needs | None,
     sentence: str,
@@ -213,13 +214,11 @@ def _amend(
     proof = {"needs": msgspec.to_builtins(needs), "needs_in_words": sentence}
     if label and can_be_narrowed(run.spec(), failure.name):
         proof[LABEL] = label
-    for stored in results["checkers"][failure.checker].get("findings", ()):
-        if stored["message"] == finding.message:
-            head, newline, rest = finding.message.partition("\n")
-            head = head.removesuffix(finding.data.get("faults", "")).rstrip()
-            stored["message"] = f"{head} {sentence}{newline}{rest}"
-            stored["data"] = {**finding.data, **proof}
-    run.write_results(results)
+    head, newline, rest = finding.message.partition("\n")
+    head = head.removesuffix(finding.data.get("faults", "")).rstrip()
+    message, data = f"{head} {sentence}{newline}{rest}", {**finding.data, **proof}
+    explained = msgspec.structs.replace(finding, message=message, data=data)
+    run.write_results(results.with_findings(lambda one: explained if one == finding else one))
     if run.report.exists():
         with suppress(Exception):  # an error in the report never changes a verdict
             write_report(run.path)

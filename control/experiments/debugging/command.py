@@ -3,7 +3,7 @@
 import os
 import shlex
 import shutil
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
@@ -41,6 +41,7 @@ from labrys.control.store.files.inspection import Inspection
 from labrys.control.store.files.masked import remove_secret_files
 from labrys.control.store.files.masked_logs import store_logs
 from labrys.control.store.files.trace import Trace
+from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory, find_run, write_atomically
 
 _BEFORE_NS: Final = 3 * SECOND_NS
@@ -175,9 +176,7 @@ def _has_recorded_messages(run: RunDirectory) -> bool:
     return not backend_of(run.spec().env).has_network
 
 
-def _simulated(
-    run: RunDirectory, flag: str, say: Callable[[str], None]
-) -> tuple[Spec, Mapping[str, Any]]:
+def _simulated(run: RunDirectory, flag: str, say: Callable[[str], None]) -> tuple[Spec, Results]:
     spec = recorded_for(run, None, lambda line: say(f"replay     {line}"))
     if not backend_of(spec.env).is_simulated:
         again = shlex.join(["labrys", "replay", str(run.path), "--env", "sim"])
@@ -189,7 +188,7 @@ def _simulated(
     return spec, _results(run)
 
 
-def _results(run: RunDirectory) -> Mapping[str, Any]:
+def _results(run: RunDirectory) -> Results:
     if (results := run.read_results()) is None:
         raise UsageError(f"{run.path}: has no verdict: the run is still in progress, or it died")
     return results

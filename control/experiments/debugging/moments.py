@@ -1,16 +1,16 @@
 """Moments of a stored run: those that a user names, and that of its violation."""
 
 import re
-from collections.abc import Mapping
 from contextlib import suppress
 from datetime import datetime, timedelta
 from decimal import Decimal
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from labrys.checkers.history import HEAL, MAIN, History
 from labrys.checkers.verdict import Finding
 from labrys.control.errors import UsageError
 from labrys.control.judging.failures.names import findings_of
+from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
 
 VIOLATION: Final = "violation"
@@ -38,7 +38,7 @@ class Violation(NamedTuple):
 class Moments:
     """Times are nanoseconds since the run began."""
 
-    def __init__(self, run: RunDirectory, results: Mapping[str, Any]) -> None:
+    def __init__(self, run: RunDirectory, results: Results) -> None:
         """Raises UsageError if the history is damaged."""
         self._run = run
         self._results = results
@@ -46,7 +46,7 @@ class Moments:
         named = {op for each in findings for op in (*each.ops, each.moment) if op is not None}
         self._history: History = run.from_events(lambda events: events.named_in_phases(named))
         self._began_ns = self._history.phases.began_ns
-        self.end_ns = max(round(results.get("duration_s", 0) * 1e9) - _LAST_NS, 0)
+        self.end_ns = max(round((results.duration_s or 0) * 1e9) - _LAST_NS, 0)
         self.violation = next(map(self._violation, findings), None)
 
     def named(self, text: str, flag: str) -> int:
@@ -54,7 +54,7 @@ class Moments:
         if text == VIOLATION:
             if self.violation is None:
                 raise UsageError(
-                    f"{flag} {text}: the run is {self._results['verdict']} and has no violation; "
+                    f"{flag} {text}: the run is {self._results.verdict} and has no violation; "
                     f"give a time in seconds instead, up to {seconds(self.end_ns)}"
                 )
             return self.violation.at_ns
@@ -101,9 +101,7 @@ class Moments:
         node, number = str(finding.data.get("node")), finding.data.get("line")
         with suppress(LookupError, TypeError, ValueError):
             stamp, _, text = self._run.node_logs()[node][number - 1].partition(" ")  # type: ignore[operator]
-            since = datetime.fromisoformat(stamp) - datetime.fromisoformat(
-                self._results["started_at"]
-            )
+            since = datetime.fromisoformat(stamp) - self._results.zero
             at_ns = since // timedelta(microseconds=1) * 1000
             if 0 <= at_ns <= self.end_ns:
                 return at_ns, (node, text.rstrip("\n"))

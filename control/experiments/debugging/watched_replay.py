@@ -4,7 +4,7 @@ It runs in a temporary folder, so it adds no run and `latest` stays what it was.
 """
 
 import hashlib
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from typing import Any, Final, NamedTuple
@@ -14,7 +14,7 @@ from labrys.checkers.op import Op
 from labrys.control.base.interruption import Interrupted, Interruption
 from labrys.control.base.temporary import temporary_folder
 from labrys.control.errors import ClusterError, LabrysError
-from labrys.control.experiments.replay.replay import compared, difference_between, ended_early
+from labrys.control.experiments.replay.replay import compared, difference_between
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run.lifecycle import run_test
 from labrys.control.sim.base_environment import BaseEnvironment, simulated
@@ -24,6 +24,7 @@ from labrys.control.sim.inspection.debugging import Session
 from labrys.control.sim.inspection.tracer import Tracer
 from labrys.control.spec.spec import Spec
 from labrys.control.store.files.digests import read_digests
+from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
 
 _WITHOUT_CHECK: Final = 2
@@ -76,7 +77,7 @@ def replayed(
                 interruption=interruption,
                 say=lambda line: None,
                 draw=False,
-                to_the_end=not ended_early(run.read_results() or {}),
+                to_the_end=not run.stored_results().ended_at_violation,
                 is_judged=False,
             )
         again, stopped_ns = outcome.run, spectator.stopped_ns
@@ -150,9 +151,9 @@ class _Spectator:
             self._interruption.asked.set()
 
 
-def _assert_no_new_error(run: RunDirectory, results: Mapping[str, Any]) -> None:
-    if results["errors"] and not (run.read_results() or {}).get("errors"):
-        raise ClusterError(f"the replay of {run.path} failed: {results['errors'][0]}")
+def _assert_no_new_error(run: RunDirectory, results: Results) -> None:
+    if results.errors and not run.stored_results().errors:
+        raise ClusterError(f"the replay of {run.path} failed: {results.errors[0]}")
 
 
 def _before(run: RunDirectory, at_ns: int) -> object:

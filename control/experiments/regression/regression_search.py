@@ -7,10 +7,10 @@ with other faults than the test's counts only if it fails, since the test does n
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import msgspec
 
@@ -47,6 +47,7 @@ from labrys.control.report.page import write_report
 from labrys.control.report.terminal import text
 from labrys.control.run.lifecycle import Outcome
 from labrys.control.spec.spec import Spec
+from labrys.control.store.results import Results
 
 _OTHER: Final = "other"
 """The sort of the variations with faults that the test lacks."""
@@ -74,7 +75,7 @@ def searched_around(
     follows exact steps that have shown only known bugs.
     """
     results = exact.results
-    if not spec.regression or results["interrupted"] or results["errors"]:
+    if not spec.regression or results.interrupted or results.errors:
         return exact
     standing = triage(Judgement.of(results), known_bugs() if accept else ()).standing
     if standing not in (Standing.PASSED, Standing.INCONCLUSIVE):
@@ -163,7 +164,7 @@ class _Search:
                 return outcome
             if self._interruption.count:
                 return _interrupted(self._exact)
-            if outcome.results["errors"] or sorted_out.standing is Standing.ERROR:
+            if outcome.results.errors or sorted_out.standing is Standing.ERROR:
                 self._tell(f"the exact steps did not fail, but {which} ended with an error")
                 return outcome
             if sorted_out.standing is Standing.SUSPECT and sort != _OTHER:
@@ -271,16 +272,16 @@ class _Search:
 
 
 def _is_invalid(outcome: Outcome) -> bool:
-    return bool(outcome.results["verdict"] == Verdict.INVALID)
+    return outcome.results.verdict is Verdict.INVALID
 
 
-def _has_met_events(results: Mapping[str, Any], spec: Spec) -> bool:
+def _has_met_events(results: Results, spec: Spec) -> bool:
     """Whether events triggered each kind of fault that waits for an event in the test."""
-    events = results["checkers"][FaultCoverage.name].get("data", {}).get("events", ())
+    events = results.data_of(FaultCoverage.name).get("events", ())
     aimed = {fault.kind for fault in spec.fault_plan if "at" in (fault.plan or {})}
     return aimed <= {each["kind"] for each in events if each["came"]}
 
 
 def _interrupted(outcome: Outcome) -> Outcome:
-    results = {**outcome.results, "verdict": Verdict.UNKNOWN.value, "interrupted": True}
+    results = msgspec.structs.replace(outcome.results, verdict=Verdict.UNKNOWN, interrupted=True)
     return msgspec.structs.replace(outcome, results=results, exit_code=EXIT_INTERRUPTED)

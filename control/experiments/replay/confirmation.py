@@ -29,7 +29,6 @@ from labrys.control.experiments.late_failures import can_be_loaded
 from labrys.control.experiments.listed import with_played_moves
 from labrys.control.experiments.replay.real_moves import RealMoves
 from labrys.control.experiments.replay.real_steps import RealSteps, control_of
-from labrys.control.experiments.replay.replay import ended_early
 from labrys.control.experiments.reported_failure import reported_failure
 from labrys.control.experiments.single import json_facts, without_impossible
 from labrys.control.judging.failures.conclusion import from_current_folder
@@ -91,7 +90,7 @@ def confirm_and_print(
     invalid = sum(ended.verdict is Verdict.INVALID for ended in endings)
     tell(f"labrys: invalid in {invalid} of {len(endings)} replays  exit {code}")
     if as_json and not has_lines:
-        facts = json_facts(again, again.read_results() or {}, code)
+        facts = json_facts(again, again.stored_results(), code)
         click.echo(msgspec.json.encode(facts | {"real_tries": confirmation.record}))
     return code
 
@@ -101,7 +100,7 @@ class _Confirmation:
 
     def __init__(self, run: RunDirectory, env: str, say: Callable[[str], None]) -> None:
         self._run, self._env, self._say = run, env, say
-        self._results = run.read_results() or {}
+        self._results = run.stored_results()
         self._failure = reported_failure(run)
         self._is_fixed = False
         self.record = read_real_tries(run.path)
@@ -110,7 +109,7 @@ class _Confirmation:
         self, runs_dir: Path, count: int | None, interruption: Interruption
     ) -> Iterator[tuple[Ended, str]]:
         """Yield how each try has ended, with a line for people. Raises UsageError."""
-        until_s, to_the_end = time.monotonic() + _WITHIN_S, not ended_early(self._results)
+        until_s, to_the_end = time.monotonic() + _WITHIN_S, not self._results.ended_at_violation
         play = partial(run_forked, interruption=interruption, to_the_end=to_the_end)
         for steps, test in islice(self._tests(interruption), count or _TRIES):
             if not interruption.count:

@@ -8,10 +8,10 @@ A run that ended at its first violation ends so again.
 
 import re
 import shlex
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from itertools import zip_longest
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import click
 import msgspec
@@ -34,6 +34,7 @@ from labrys.control.run.versions import changed_between, installs_differ, listed
 from labrys.control.spec.spec import Spec
 from labrys.control.store.files.digests import first_difference, read_digests
 from labrys.control.store.plans import faults_in, operations_in, time_limit_of
+from labrys.control.store.results import Results
 from labrys.control.store.run_directory import SHRUNK, RunDirectory, find_run
 
 _WRITER: Final = re.compile(r'(?<="observed":\{)"labrys":\{"release":[^{}]*\},?')
@@ -58,13 +59,13 @@ def replay_and_print(reference: str, runs_dir: Path, env: str | None, *, as_json
         elif spec.moves is None:
             same = "faults and operations start at their recorded times"
         say(f"{same}; the timing of threads and network will differ")
-    before = run.read_results() or {}
+    before = run.stored_results()
     remarks: list[str] = []
 
     def compare(again: RunDirectory, code: int) -> None:
         if is_exact:
             remarks.append(compared(run, again))
-        elif before.get("verdict") == Verdict.INVALID.value:
+        elif before.verdict is Verdict.INVALID:
             remarks.append(after_invalid(run, before, code, changed_between(run, again)))
         elif changed := changed_between(run, again):
             remarks.append(f"changed since {run.path}: {listed(changed)}")
@@ -74,7 +75,7 @@ def replay_and_print(reference: str, runs_dir: Path, env: str | None, *, as_json
         runs_dir,
         leave_cluster=False,
         as_json=as_json,
-        to_the_end=not ended_early(before),
+        to_the_end=not before.ended_at_violation,
         played=compare,
     )
     for remark in remarks:
@@ -114,13 +115,8 @@ def _is_exact(run: RunDirectory, env: str | None) -> bool:
     return backend_of(own).is_simulated and env in (None, own)
 
 
-def ended_early(results: Mapping[str, Any]) -> bool:
-    """Whether a run ended at its first violation."""
-    return bool(results.get("ended_at_violation"))
-
-
 def after_invalid(
-    run: RunDirectory, results: Mapping[str, Any], code: int, changed: Sequence[str] = ()
+    run: RunDirectory, results: Results, code: int, changed: Sequence[str] = ()
 ) -> str:
     """Say what it means that the replay of an invalid run ended with this exit code.
 

@@ -12,7 +12,7 @@ from labrys.control.environments import registry as environments
 from labrys.control.environments.backends import backend_of
 from labrys.control.errors import EXIT_INTERRUPTED, UsageError
 from labrys.control.experiments.attempt import run_forked
-from labrys.control.experiments.replay.replay import ended_early, recorded_for
+from labrys.control.experiments.replay.replay import recorded_for
 from labrys.control.run.versions import changed_between, listed
 from labrys.control.store.run_directory import RunDirectory, find_run
 
@@ -29,7 +29,7 @@ def replay_until_invalid(
             "--count: cannot be used in the simulator, where every replay gives the same result"
         )
     spec = msgspec.structs.replace(spec, env=environments.choose(spec.env, say))
-    to_the_end = not ended_early(run.read_results() or {})
+    to_the_end = not run.stored_results().ended_at_violation
     say(f"labrys: replay {run.path} until it is invalid, up to {count} times")
     verdicts: list[Verdict] = []
     changed: list[str] = []

@@ -4,7 +4,7 @@ import shlex
 import sys
 import time
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from pathlib import Path
@@ -47,6 +47,7 @@ from labrys.control.run.diagnostics.supplies import assert_can_repeat
 from labrys.control.run.versions import changed_here, listed
 from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, fetch_for
+from labrys.control.store.results import Results
 from labrys.control.store.run_directory import SHRUNK, RunDirectory, find_run, write_atomically
 
 SIMULATED_S: Final = 50.0
@@ -118,7 +119,7 @@ def shrink_and_print(
         tries = tries or (_TRIES_OF_PROGRAMS if is_simulated and backend.runs_programs else _TRIES)
         until_s, taken_s = began_s + seconds, None
         if is_simulated:
-            jobs, to_the_end = jobs or usable_cores(), not results.get("ended_at_violation")
+            jobs, to_the_end = jobs or usable_cores(), not results.ended_at_violation
             stop = interruption.asked
             with runner_for(
                 failure, runs_dir, jobs=jobs, stop=stop, to_the_end=to_the_end
@@ -206,7 +207,7 @@ def shrink_and_print(
         is_drawn = is_simulated and has_time
         if has_time and is_listed:
             after = size_of_run(shrunk, again)
-        results = shrunk.read_results() or {}
+        results = shrunk.stored_results()
         lines = story(shrunk, results, again)
         cause = needs_in_words(results, _name_in(shrunk, failure))
         spec_file = shrunk.path / SHRUNK
@@ -268,18 +269,18 @@ def shrink_and_print(
     return code
 
 
-def _results_of(run: RunDirectory) -> Mapping[str, Any]:
+def _results_of(run: RunDirectory) -> Results:
     if not run.has_spec:
         raise UsageError(f"{run.path}: cannot be shrunk: it has no test.yaml, only a history")
     results = run.read_results()
     if results is None:
         raise UsageError(f"{run.path}: has no verdict: the run is still in progress, or it died")
-    if results["verdict"] != Verdict.INVALID.value:
-        raise UsageError(f"{run.path}: is {results['verdict']}; only an invalid run can be shrunk")
+    if results.verdict is not Verdict.INVALID:
+        raise UsageError(f"{run.path}: is {results.verdict}; only an invalid run can be shrunk")
     return results
 
 
-def _chosen(results: Mapping[str, Any], name: str | None) -> Failure:
+def _chosen(results: Results, name: str | None) -> Failure:
     failures = {failure.name: failure for failure in failures_of(results)}
     if name is None:
         return next(iter(failures.values()))
@@ -290,7 +291,7 @@ def _chosen(results: Mapping[str, Any], name: str | None) -> Failure:
 
 def _name_in(run: RunDirectory, failure: Failure) -> str:
     """Return the name of a failure in a smaller run, which may tell a vague one more exactly."""
-    found = (each for each in failures_of(run.read_results() or {}) if failure.is_shown_by(each))
+    found = (each for each in failures_of(run.stored_results()) if failure.is_shown_by(each))
     return next(found, failure).name
 
 

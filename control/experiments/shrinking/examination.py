@@ -45,7 +45,7 @@ def examine(
     """
     with status("finding out which faults the failure needs"):
         no_cause = _in_worker(workers, partial(_why_no_cause, run, name))
-    cause = needs_in_words(run.read_results() or {}, name)
+    cause = needs_in_words(run.stored_results(), name)
     say(f"  cause      {cause or f'not determined, because {no_cause}'}")
     with status("making a regression test"):
         made = _in_worker(workers, partial(_test, run, name, may_repeat, real))

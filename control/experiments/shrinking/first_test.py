@@ -36,7 +36,7 @@ def search_from(
     runs: Runner, run: RunDirectory, sighting: Sighting, trials: Trials, tries: int
 ) -> Search | MoveSearch | None:
     """Return a search that has a first failing test, or None if nothing fails. Raises Over."""
-    needs, found = needs_of(run.read_results() or {}, runs.failure), _of_hunt(run, trials)
+    needs, found = needs_of(run.stored_results(), runs.failure), _of_hunt(run, trials)
     if run.spec().moves is not None:
         if found is not None:
             return MoveSearch(found, trials, runs.failed, tries_max=tries)
@@ -69,7 +69,7 @@ def _first_found(
     runs: Runner, run: RunDirectory, sighting: Sighting, trials: Trials, tries: int
 ) -> Found | None:
     """Return the same, if possible with only the steps that the failure seems to need."""
-    results, whole = run.read_results() or {}, with_set_up_of(run, smaller.explicit(run))
+    results, whole = run.stored_results(), with_set_up_of(run, smaller.explicit(run))
     finding = failures_of(results)[runs.failure]
     if (needs := needs_of(results, runs.failure)) is not None:
         guesses = [variant_of(run, whole, finding, needs)]

@@ -77,13 +77,13 @@ def examine_in_simulator(
                 twin, like = simulated_twin(run, failure, folder, stop, _SEARCH_S, or_related=True)
         except NoCause as error:
             return _unexamined(run, INTERRUPTED if interruption.count else str(error), say)
-        shown = next(filter(like.is_shown_by, failures_of(twin.read_results() or {})))
+        shown = next(filter(like.is_shown_by, failures_of(twin.stored_results())))
         which = "the same" if like == failure else "a related"
         say(f"  simulator  shows {which} failure, {shown.name}; its cause and test follow")
         idle = Workers(lambda *_: None, folder, interruption, 1, on_own_cores=False)
         with closing(idle) as workers:
             examined = examine(twin, shown.name, workers, say, may_repeat=False, real=run)
-        if cause := needs_in_words(twin.read_results() or {}, shown.name):
+        if cause := needs_in_words(twin.stored_results(), shown.name):
             borrow_cause(run, failure, cause)
     # Whether the twin repeats exactly says nothing about the real run.
     return examined._replace(repetition=Repetition(), instead=failure.name)
@@ -91,7 +91,7 @@ def examine_in_simulator(
 
 def _to_simulate(run: RunDirectory, name: str) -> Failure:
     """Return the failure with this name, or one of the same run that the simulator can show."""
-    failures = [*failures_of(run.read_results() or {})]
+    failures = [*failures_of(run.stored_results())]
     named = next(each for each in failures if each.name == name)
     seen = (each for each in failures if _needs_black_box(run, each))
     return named if _needs_black_box(run, named) else next(seen, named)

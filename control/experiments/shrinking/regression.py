@@ -93,14 +93,14 @@ def regression_test(
                     if sighting_of(failure, again.run, again.results) is None:
                         raise NoCause("it did not fail from a fresh start")
             sighting = at_first_proof(small, sighting)
-            lines = story(small, small.read_results() or {}, sighting)
+            lines = story(small, small.stored_results(), sighting)
             if cause := needs_in_words(results, name):
                 lines += ["", cause]
             if real is not None:
                 lines += ["", f"The failure was found in {real.spec().env}, and then simulated."]
             file, size = (real or run).path / REGRESSION, size_of_run(small, sighting)
             write_atomically(file, in_yaml(small.spec(), failure, size, lines).encode())
-            for shown, finding in failures_of(small.read_results() or {}).items():
+            for shown, finding in failures_of(small.stored_results()).items():
                 if failure.is_shown_by(shown):
                     keep_small_case(run.path, small.path, failure.checker, finding, cause)
                     break
@@ -114,7 +114,7 @@ def regression_test(
 
 def _confirmed(runs: Runner, run: RunDirectory) -> Found:
     """Return a small test that has failed with its whole final phase. Raises NoCause."""
-    results = run.read_results() or {}
+    results = run.stored_results()
     finding, sighting = failures_of(results)[runs.failure], sighting_of(runs.failure, run, results)
     assert sighting is not None, "the run shows its failure"
     may_hurry = can_hurry(run, finding, sighting.ended_s) or is_half_made(run, finding)

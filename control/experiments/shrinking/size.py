@@ -1,9 +1,8 @@
 """The size of a test, as it is compared and printed."""
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from typing import Any
 
 import msgspec
 
@@ -20,6 +19,7 @@ from labrys.control.experiments.work import counts_of
 from labrys.control.nemesis.timing.fault_plan import PlannedFault
 from labrys.control.spec.spec import Spec
 from labrys.control.store.plans import faults_in, time_limit_of
+from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
 from labrys.workloads.generator.operation_plan import PlannedOperation
 
@@ -66,7 +66,7 @@ def tries_text(count: int) -> str:
     return "1 try" if count == 1 else f"{count} tries"
 
 
-def size_of_failed(run: RunDirectory, results: Mapping[str, Any]) -> tuple[int, int]:
+def size_of_failed(run: RunDirectory, results: Results) -> tuple[int, int]:
     """Return the faults and operations of a failed run, as `labrys shrink` would count them."""
     with suppress(LabrysError):  # A run whose steps cannot be listed is still a finding.
         if (failure := failure_of(results)) and (found := first_finding(failure, run, results)):

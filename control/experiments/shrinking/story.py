@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from datetime import datetime
 from enum import IntEnum
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from labrys.checkers.history import FINAL, HEAL, PHASE, RETURNED, History, Operation
 from labrys.checkers.op import NEMESIS, Op, OpType
@@ -29,6 +29,7 @@ from labrys.control.nemesis.nemesis import KINDS
 from labrys.control.nemesis.timing.moves import moves
 from labrys.control.report.labels import error_text, one_line, value_text
 from labrys.control.store.files.roles import read_roles
+from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
 from labrys.workloads.generator import MARKS
 
@@ -61,11 +62,11 @@ class Line(NamedTuple):
     weight: Weight = Weight.EVENT
 
 
-def story(run: RunDirectory, results: Mapping[str, Any], sighting: Sighting) -> list[str]:
+def story(run: RunDirectory, results: Results, sighting: Sighting) -> list[str]:
     """Return the description of a failed run."""
     history = run.read_history()
     main_s = main_began_s(history)
-    zero = datetime.fromisoformat(results["started_at"])
+    zero = results.zero
     leaders = _leaders_of(run, zero)
     roles = [Line(*event) for event in leaders.events()]
     before = [line for line in roles if line.at_s < main_s]

@@ -54,7 +54,6 @@ from labrys.control.spec.spec import as_written, rerun_command
 from labrys.control.store.files.kept_data import DATA
 from labrys.control.store.files.masked import evidence_checksum, remove_secret_files
 from labrys.control.store.files.masked_logs import store_logs
-from labrys.control.store.files.masked_results import masked_results
 from labrys.control.store.provenance.record import write_sealed
 from labrys.control.store.run_directory import REPORT, RESULTS, RunDirectory, fresh_run_folder
 from labrys.control.store.run_state import SPEC
@@ -323,12 +322,12 @@ class _Workers:
             unpack_logs(f"seed {finding.seed}", archive, folder)
             has_changed = store_logs(folder)  # This machine knows more credentials than the worker.
             remove_secret_files(folder / DATA)
-            results = RunDirectory(folder).read_results() or {}
+            results = RunDirectory(folder).stored_results()
             for each in folder.iterdir():
                 if each.name not in (RESULTS, REPORT):
                     shutil.move(each, run.path)
         if has_changed:
-            results["masked"] = evidence_checksum(run.path)
+            results = msgspec.structs.replace(results, masked=evidence_checksum(run.path))
         recheck = shlex.join(["labrys", "check", str(run.path)])
         # The worker has written it for its own folder, which has other defaults, or none.
         rerun = rerun_command(
@@ -336,8 +335,8 @@ class _Workers:
             saved_as=str(run.path / SPEC),
             after_violation="--to-the-end" in shlex.split(finding.rerun or ""),
         )
-        results |= {"rerun": rerun, "recheck": recheck}
-        run.write_results(masked_results(results))
+        results = msgspec.structs.replace(results, rerun=rerun, recheck=recheck)
+        run.write_results(results.without_credentials())
         if self._tested is not None and (theirs := read_tested(run.path)) is not None:
             _write_tested(run, self._tested, theirs)
         if finding.is_finding:  # the hunt keeps only one suspect run, and writes its report

@@ -75,11 +75,11 @@ def rehearse(spec: Spec) -> Rehearsal:
     recorded = []
     if record is not None:
         recorded = [os.path.join(record.project, name) for name in record.files | record.programs]
-    versions = results["versions"]
+    versions = results.versions
     mapped = [name for name in versions if name.startswith("/")]
     used = sorted({*recorded, *mapped, *_read_by_python()})
     return Rehearsal(
-        verdict=results["verdict"],
+        verdict=results.verdict_or_error.value,
         why=text.reason(results),
         installed=versions.get("files of the program"),
         client=versions.get("files of the client"),

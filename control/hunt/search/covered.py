@@ -12,6 +12,7 @@ from labrys.checkers.support.fault_effects import COMMAND
 from labrys.control.base.node_names import role_of
 from labrys.control.nemesis.events import events
 from labrys.control.nemesis.events.passed import name_of
+from labrys.control.store.results import Results
 
 _COUNTED_EVENTS: Final = (events.FILE, events.CALL, events.REPLY)
 _PLACES_MAX: Final = 2000
@@ -54,13 +55,13 @@ class Covered(msgspec.Struct, frozen=True):
 
     @classmethod
     def of_run(
-        cls, strategy: str | None, results: Mapping[str, Any], ledger: Sequence[FaultEvent]
+        cls, strategy: str | None, results: Results, ledger: Sequence[FaultEvent]
     ) -> "Covered":
         """Return the coverage of one seed."""
-        phases = results["checkers"].get(Stats.name, {}).get("data", {}).get("phases", {})
-        expiry = results["checkers"].get("expiry")
-        exercised = results["checkers"].get("exercise", {}).get("data", {})
-        timers = results.get("timers") or {}
+        phases = results.data_of(Stats.name).get("phases", {})
+        expiry = results.checkers.get("expiry")
+        exercised = results.data_of("exercise")
+        timers = results.timers
         return cls(
             {strategy: 1} if strategy else {},
             _effective_faults(ledger),
@@ -68,7 +69,7 @@ class Covered(msgspec.Struct, frozen=True):
             _sum(phases.values()),
             {role: timer["longest_s"] for role, timer in timers.items()},
             [role for role, timer in timers.items() if timer["was_reached"]],
-            [f"{expiry['summary']}; {expiry['hint']}"] if expiry else [],
+            [f"{expiry.summary}; {expiry.hint}"] if expiry else [],
             exercised.get("largest_value_bytes", 0),
             _activities(ledger),
             _pairs(ledger),

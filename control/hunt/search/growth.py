@@ -1,13 +1,13 @@
 """Tells the user when a finding concerns the object that a hunt has made unusually large."""
 
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterator
 
 from labrys.control.judging.failures.names import failures_of
+from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
 
 
-def growth_hints(run: RunDirectory, results: Mapping[str, Any]) -> Iterator[str]:
+def growth_hints(run: RunDirectory, results: Results) -> Iterator[str]:
     """Yield a hint if the run has the option `grow_to`, and has failed on its largest object."""
     writes = run.spec().workload_options.get("grow_to")
     keys = (

@@ -1,7 +1,7 @@
 """The errors that the program survived in the seeds of a hunt: a bug often shows there first."""
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from typing import Any, Final
 
 import msgspec
@@ -10,6 +10,7 @@ from labrys.checkers.logs.checker import LogPatterns
 from labrys.checkers.logs.lives import group_of
 from labrys.checkers.text import counted
 from labrys.control.report.labels import one_line
+from labrys.control.store.results import Results
 
 _OF_SEED_MAX: Final = 20
 _GROUPS_MAX: Final = 1000
@@ -25,9 +26,9 @@ class Error(msgspec.Struct, frozen=True):
     count: int
 
 
-def errors_of(checkers: Mapping[str, Any]) -> tuple[Error, ...]:
+def errors_of(results: Results) -> tuple[Error, ...]:
     """Return the most frequent errors in the results of a run, those with a stack first."""
-    data = checkers.get(LogPatterns.name, {}).get("data", {})
+    data = results.data_of(LogPatterns.name)
     groups = [*data.get("survived", ()), *data.get("error_lines", ())]
     return msgspec.convert(groups[:_OF_SEED_MAX], tuple[Error, ...])
 

@@ -6,9 +6,7 @@
 import shlex
 from collections.abc import Iterator, Mapping
 from pathlib import Path
-from typing import Any, Final
-
-import msgspec
+from typing import Final
 
 from labrys.checkers.run.facts.notes import notes_of
 from labrys.checkers.support.final_phases import CREATIONS
@@ -39,14 +37,13 @@ _TO_THE_END: Final = " --to-the-end"
 
 
 def conclusion(
-    run: RunDirectory, results: Mapping[str, Any], *, rerun_said: str = "", color: bool = False
+    run: RunDirectory, ended: Results, *, rerun_said: str = "", color: bool = False
 ) -> str:
     """Return the verdict of a run with its reason, the commands to try next, and the last line.
 
     The re-run command is left out if it was printed at the start, as `rerun_said`.
     """
-    ended = msgspec.convert(dict(results), Results)
-    verdict = Verdict.ERROR if ended.verdict is None else ended.verdict
+    verdict = ended.verdict_or_error
     word = text.styled(verdict, color)
     body = answer(ended)
     lines = [f"verdict {word}{'  (interrupted)' * ended.interrupted}", *body]
@@ -72,9 +69,9 @@ def answer(ended: Results, details: str = "labrys show") -> list[str]:
     if ended.verdict is Verdict.VALID:
         lines = _what_was_checked(checkers, load, details)
     elif ended.verdict is Verdict.INVALID:
-        lines = [*_violation(checkers, msgspec.to_builtins(ended), rest), *errors]
+        lines = [*_violation(checkers, ended, rest), *errors]
     else:
-        verdict = Verdict.ERROR if ended.verdict is None else ended.verdict
+        verdict = ended.verdict_or_error
         lines = [*errors, *_why_undecided(checkers, verdict, rest)]
     if ended.ended_early and ended.verdict is not Verdict.UNKNOWN:  # Otherwise it is the reason.
         lines.append(f"  note: {one_line(ended.ended_early)}")
@@ -95,7 +92,7 @@ def rechecked(ended: Results) -> list[str]:
     return [*lines, "  --json prints the result of every checker"]
 
 
-def evidence_lines(results: Mapping[str, Any], name: str | None) -> list[str]:
+def evidence_lines(results: Results, name: str | None) -> list[str]:
     """Return what follows the headline of a failure: its proof, and the evidence beside it."""
     named = (each for failure, each in failures_of(results).items() if failure.name == name)
     return next((_in_full(finding, "see labrys show")[1:] for finding in named), [])
@@ -145,9 +142,7 @@ def _in_full(finding: Finding, rest: str) -> list[str]:
     return [*text.finding_lines(finding, rest), *(f"  {line}" for line in notes)]
 
 
-def _violation(
-    checkers: Mapping[str, CheckResult], results: Mapping[str, Any], rest: str
-) -> Iterator[str]:
+def _violation(checkers: Mapping[str, CheckResult], results: Results, rest: str) -> Iterator[str]:
     """Yield the first finding in full, and one line for each other way in which the run failed."""
     (failure, first), *others = failures_of(results).items()
     check, headline = checkers[failure.checker], _headline(first)

@@ -4,16 +4,17 @@ Users store the names, so they contain no values and no line numbers.
 """
 
 import re
-from collections.abc import Collection, Iterable, Iterator, Mapping
-from typing import Any, Final
+from collections.abc import Collection, Iterable, Iterator
+from typing import Final
 
 import msgspec
 
 from labrys.checkers import kinds
 from labrys.checkers.run.errors import FAILED_ASSERT
 from labrys.checkers.support.ranking import convicts, ranked_findings
-from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.verdict import Finding, Verdict
 from labrys.control.report.labels import one_line
+from labrys.control.store.results import Results
 
 ERROR: Final = Verdict.ERROR.value
 """Takes the place of the checker in the name of a run that ended with an error."""
@@ -87,17 +88,17 @@ class Named(msgspec.Struct, frozen=True):
         return is_among(self.narrow_name, names)
 
 
-def named_failures(results: Mapping[str, Any]) -> list[Named]:
+def named_failures(results: Results) -> list[Named]:
     """Return the failures of a run, in the order of `failures_of`."""
-    counts = results["checkers"].get("coverage", {}).get("data", {}).get("kinds", {})
-    faults = [k for k in results.get("faults", ()) if counts.get(k, {}).get("applied", True)]
+    counts = results.data_of("coverage").get("kinds", {})
+    faults = [kind for kind in results.faults if counts.get(kind, {}).get("applied", True)]
     return [
         Named(
             failure.name,
             finding.kind or failure.checker,
             one_line(finding.message.partition("\n")[0]),
             str(finding.data.get(LABEL, "")),
-            results.get("name") or "",
+            results.name or "",
             tuple(faults),
         )
         for failure, finding in failures_of(results).items()
@@ -114,7 +115,7 @@ def broader_name(name: str) -> str:
     return _LABELLED.sub("", name)
 
 
-def failures_of(results: Mapping[str, Any]) -> dict[Failure, Finding]:
+def failures_of(results: Results) -> dict[Failure, Finding]:
     """Return all ways in which a run is invalid, each with its most important finding."""
     first: dict[Failure, Finding] = {}
     for failure, finding in findings_of(results):
@@ -122,18 +123,9 @@ def failures_of(results: Mapping[str, Any]) -> dict[Failure, Finding]:
     return first
 
 
-def findings_of(results: Mapping[str, Any]) -> Iterator[tuple[Failure, Finding]]:
+def findings_of(results: Results) -> Iterator[tuple[Failure, Finding]]:
     """Yield the findings that make a run invalid, by rank, each after its failure."""
-    checks = {
-        checker: CheckResult(
-            Verdict.INVALID,
-            result.get("summary", ""),
-            findings=msgspec.convert(result.get("findings", ()), tuple[Finding, ...]),
-            data=result.get("data", {}),
-        )
-        for checker, result in results["checkers"].items()
-        if result["verdict"] == Verdict.INVALID.value
-    }
+    checks = {name: one for name, one in results.checkers.items() if one.verdict is Verdict.INVALID}
     found = [pair for pair in ranked_findings(checks) if convicts(checks[pair[0]], pair[1])]
     explained = {checker for checker, _ in found}
     found += [(name, Finding(checks[name].summary)) for name in checks if name not in explained]
@@ -141,7 +133,7 @@ def findings_of(results: Mapping[str, Any]) -> Iterator[tuple[Failure, Finding]]
         yield failure(checker, finding), finding
 
 
-def sentences_of(results: Mapping[str, Any]) -> dict[str, str]:
+def sentences_of(results: Results) -> dict[str, str]:
     """Return the headline of each failure of a run, by the name of the failure."""
     return {each.name: each.sentence for each in named_failures(results)}
 
@@ -154,7 +146,7 @@ def named_reason(verdict: Verdict, why: str) -> dict[str, str]:
     return {Failure(verdict.value, in_plain_words(released)).name: why}
 
 
-def kinds_of(results: Mapping[str, Any]) -> tuple[str, ...]:
+def kinds_of(results: Results) -> tuple[str, ...]:
     """Return the kinds of a run's failures; the name of the checker where it gives no kind."""
     found = (finding.kind or failure.checker for failure, finding in findings_of(results))
     return tuple(dict.fromkeys(found))

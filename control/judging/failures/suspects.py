@@ -6,9 +6,7 @@ bug that could not be proven, so a cause counts unless it is listed here as harm
 """
 
 from collections.abc import Mapping
-from typing import Any, Final
-
-import msgspec
+from typing import Final
 
 from labrys.checkers.logs.checker import LogPatterns
 from labrys.checkers.run import evidence, liveness
@@ -25,20 +23,20 @@ _HARMLESS_IN_HISTORY: Final = frozenset({Cause.TOO_LITTLE, Cause.AMBIGUOUS})
 _EXCUSES: Final = frozenset({Cause.EXCUSED, Cause.UNSUPPORTED})
 
 
-def unknown_checks(results: Mapping[str, Any]) -> dict[str, CheckResult]:
+def unknown_checks(results: Results) -> dict[str, CheckResult]:
     """Return the unknown checks of a run, each with its cause."""
-    checkers = msgspec.convert({"checkers": results["checkers"]}, Results).checkers
+    checkers = results.checkers
     return {name: each for name, each in checkers.items() if each.verdict is Verdict.UNKNOWN}
 
 
-def suspect_checks(results: Mapping[str, Any]) -> dict[str, CheckResult]:
+def suspect_checks(results: Results) -> dict[str, CheckResult]:
     """Return the unknown checks of a run whose cause is not known to be harmless."""
     unknown = unknown_checks(results)
     failure = unknown.get(liveness.NAME) or unknown.get(LogPatterns.name)
-    if results["interrupted"] or (failure is not None and failure.cause in _EXCUSES):
+    if results.interrupted or (failure is not None and failure.cause in _EXCUSES):
         # The other checkers lack only what a complete run of a healthy cluster would have shown.
         unknown = {name: unknown[name] for name in unknown.keys() & {UnhandledErrors.name}}
-    items = results["checkers"].get(evidence.NAME, {}).get("data", {})
+    items = results.data_of(evidence.NAME)
     of_history = {Stats.name, *items.get("checkers", {}).get("undecided", ())}
     return {
         name: check
@@ -48,16 +46,16 @@ def suspect_checks(results: Mapping[str, Any]) -> dict[str, CheckResult]:
     }
 
 
-def is_harmless(results: Mapping[str, Any]) -> bool:
+def is_harmless(results: Results) -> bool:
     """Whether a run is unknown for a reason that says nothing about the system."""
-    is_unknown = results["verdict"] == Verdict.UNKNOWN and not results["interrupted"]
+    is_unknown = results.verdict is Verdict.UNKNOWN and not results.interrupted
     return is_unknown and not suspect_checks(results)
 
 
-def is_otherwise_valid(results: Mapping[str, Any]) -> bool:
+def is_otherwise_valid(results: Results) -> bool:
     """Whether all checks of a run that have not found a failure are valid."""
-    others = {Verdict(each["verdict"]) for each in results["checkers"].values()} - {Verdict.INVALID}
-    return others <= {Verdict.VALID} and not results["errors"]
+    others = {each.verdict for each in results.checkers.values()} - {Verdict.INVALID}
+    return others <= {Verdict.VALID} and not results.errors
 
 
 def is_excused_outage(unknown: Mapping[str, CheckResult]) -> bool:

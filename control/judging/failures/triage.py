@@ -6,12 +6,13 @@ again is left to each of them.
 
 from collections.abc import Collection, Mapping, Sequence
 from enum import Enum, auto
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.judging.failures.known_bugs import KnownBugs, accepted, names_in_scope
 from labrys.control.judging.failures.names import Named, named_failures, without_abort_reason
 from labrys.control.judging.failures.suspects import is_harmless, is_otherwise_valid
+from labrys.control.store.results import Results
 
 
 class Standing(Enum):
@@ -36,10 +37,10 @@ class Judgement(NamedTuple):
     is_otherwise_valid: bool = False
 
     @classmethod
-    def of(cls, results: Mapping[str, Any]) -> "Judgement":
+    def of(cls, results: Results) -> "Judgement":
         """Take it from the results of a run."""
         failures = tuple(named_failures(results))
-        verdict = Verdict(results["verdict"])
+        verdict = results.verdict_or_error
         return cls(verdict, failures, is_harmless(results), is_otherwise_valid(results))
 
 

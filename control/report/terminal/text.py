@@ -123,33 +123,37 @@ def page_text(run: "RunFiles", data: "ReportData", *, color: bool = False) -> st
     from labrys.control.report.data.resources import peaks_text
     from labrys.control.report.terminal.anomaly_text import explanations, stories
 
-    results: dict[str, Any] = msgspec.to_builtins(run.results)
     if run.read_as is not None:
         lines = [one_line("  ".join(f"{name}={value}" for name, value in data.facts))]
         lines += [f"notice: {one_line(notice)}" for notice in data.notices]
         if run.results.verdict is None:
             return "\n".join([*lines, data.cause])
         explained = {anomaly.message for anomaly in data.anomalies}
-        for check in results["checkers"].values():
-            findings = check.get("findings", ())
-            check["findings"] = [one for one in findings if one["message"] not in explained]
+        results = run.results.with_findings(lambda one: None if one.message in explained else one)
         lines += [*verdict_tree(results, color=color), *explanations(data)]
         return "\n".join([*lines, f"re-check   {one_line(run.results.recheck or '')}"])
-    lines = [first_line({**results, **run.spec})]
+    lines = [first_line({**run.results.as_dict(), **run.spec})]
     lines += [f"tested     {one_line(each)}" for each in run.what_was_tested]
     if peaks := peaks_text(run.results.peak_memory_bytes):
         lines.append(f"memory     peak: {one_line(peaks)}")
     lines += [f"notice: {one_line(notice)}" for notice in data.notices]
     in_tree = [
         finding
-        for check in results["checkers"].values()
-        for finding in check.get("findings", ())[:FINDINGS_PRINTED_MAX]
+        for check in run.results.checkers.values()
+        for finding in check.findings[:FINDINGS_PRINTED_MAX]
     ]
-    told = stories(data, {finding["message"] for finding in in_tree})
-    for finding in in_tree:
-        head, newline, rest = finding["message"].partition("\n")
-        if one_line(head) in told:
-            finding["message"] = f"(see above){newline}{rest}"
+    told = stories(data, {finding.message for finding in in_tree})
+
+    def shortened(finding: Finding) -> Finding:
+        head, newline, rest = finding.message.partition("\n")
+        is_told = one_line(head) in told
+        return (
+            msgspec.structs.replace(finding, message=f"(see above){newline}{rest}")
+            if is_told
+            else finding
+        )
+
+    results = run.results.with_findings(shortened)
     leading = [finding.message for _, finding in ranked_findings(run.results.checkers)[:1]]
     if told and leading != [data.anomalies[0].message]:  # it has no picture, but still comes first
         lines.append(one_line(data.cause))
@@ -159,21 +163,15 @@ def page_text(run: "RunFiles", data: "ReportData", *, color: bool = False) -> st
     if run.goes_on:
         seed = "?" if data.seed is None else data.seed
         return "\n".join([*lines, data.cause, f"labrys: seed {seed}  RUNNING"])
-    verdict = Verdict.ERROR if run.results.verdict is None else run.results.verdict
+    verdict = run.results.verdict_or_error
     code = EXIT_INTERRUPTED if run.results.interrupted else EXIT_CODES[verdict]
     lines.append(verdict_block(run.path, results, exit_code=code, color=color))
     return "\n".join(lines)
 
 
-def verdict_block(
-    run_dir: Path | str, results: Mapping[str, Any], *, exit_code: int, color: bool = False
-) -> str:
-    """Return what a run concluded and why, several lines, from its results.json.
-
-    Raises `msgspec.ValidationError` if `results` are not the results of a run.
-    """
-    run = msgspec.convert(dict(results), Results)
-    lines = verdict_tree(results, color=color)
+def verdict_block(run_dir: Path | str, run: Results, *, exit_code: int, color: bool = False) -> str:
+    """Return what a run concluded and why, as several lines."""
+    lines = verdict_tree(run, color=color)
     if load := load_in_words(run):
         lines.append(f"load       {load}")
     if run.rerun:
@@ -203,12 +201,8 @@ def load_in_words(run: Results) -> str | None:
     return run.load.in_words()
 
 
-def verdict_tree(results: Mapping[str, Any], *, color: bool = False) -> list[str]:
-    """Return the verdict, what failed in the rig, and what each checker concluded, as lines.
-
-    Raises `msgspec.ValidationError` as `verdict_block` does.
-    """
-    run = msgspec.convert(dict(results), Results)
+def verdict_tree(run: Results, *, color: bool = False) -> list[str]:
+    """Return the verdict, what failed in the rig, and what each checker concluded, as lines."""
     return [
         f"verdict {styled(run.verdict, color)}{'  (interrupted)' * run.interrupted}",
         *([f"  note: {one_line(run.ended_early)}"] if run.ended_early else []),
@@ -227,12 +221,11 @@ class Said(Protocol):
     def reason(self) -> str: ...
 
 
-def reason(results: Mapping[str, Any]) -> str:
+def reason(run: Results) -> str:
     """Return in a line why a run is not valid: what its checkers, or the rig, had to say.
 
     Of an unknown one a mistake of the client comes first: often it is the cause of all the rest.
     """
-    run = msgspec.convert(dict(results), Results)
     said = reasons(run.verdict, run.checkers, run.errors)
     errors = run.checkers.get(UnhandledErrors.name)
     if run.verdict is Verdict.UNKNOWN and errors is not None and errors.hint:

@@ -8,7 +8,7 @@ import msgspec
 from labrys.control.base.secrets import masking
 
 
-def masked_results(results: Mapping[str, Any] | msgspec.Struct) -> dict[str, Any]:
+def masked_results(results: msgspec.Struct) -> dict[str, Any]:
     """Return the content of results.json as JSON values without credentials.
 
     The key of a finding stays as the history has it, so that its operations can be found. The text

@@ -8,6 +8,7 @@ import pytest
 from benchmarks.yardstick._stores import system
 from tests.promises.promise_runs import run_service
 from tests.promises.test_bugs import call
+from tests.results import results_from
 
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict, combine
 from labrys.control.base.interruption import Interruption
@@ -147,7 +148,7 @@ def search(tmp_path, monkeypatch):
                 ),
             }
             played.append(sort_of(spec))
-            return Outcome(RunDirectory(tmp_path / str(len(played))), results, 0)
+            return Outcome(RunDirectory(tmp_path / str(len(played))), results_from(results), 0)
 
         monkeypatch.setattr(player, "run_test", run_test)
         monkeypatch.setattr(regression_search, "with_other_faults", lambda *_: ())
@@ -161,7 +162,7 @@ def search(tmp_path, monkeypatch):
             said.append,
             accept=hidden.update if accepts else None,
         )
-        return ended.results["verdict"], played[1:], [*said, *hidden.items()]
+        return ended.results.verdict, played[1:], [*said, *hidden.items()]
 
     return searched
 

@@ -37,7 +37,7 @@ def test_an_aim_reaches_its_rarest_state(
         outcome = run_test(
             spec, tmp_path, interruption=Interruption(), say=lambda line: None, draw=False
         )
-        if rarest in outcome.results["probes"]:
+        if rarest in outcome.results.probes:
             return
     pytest.fail(f"no run of {name} reached {rarest}")
 

@@ -49,8 +49,8 @@ def stating(folder: Path, limit_s: int) -> str:
 
 def test_a_cluster_that_takes_no_write_is_given_up_and_is_not_valid_if_it_recovers(tmp_path):
     outcome = run(tmp_path, "slower", **KILLS | {"fault_rounds": 50}, system=stating(tmp_path, 30))
-    checkers = outcome.results["checkers"]
-    assert outcome.results["verdict"] == Verdict.UNKNOWN
+    checkers = outcome.results.as_dict()["checkers"]
+    assert outcome.results.verdict == Verdict.UNKNOWN
     assert "labrys aborted the run" in checkers["evidence"]["summary"]
     assert "healthy_within_s" in checkers["evidence"]["hint"]
     assert "evidence" in suspect_checks(outcome.results), "a hunt with this seed is not valid"
@@ -60,7 +60,7 @@ def test_a_cluster_that_takes_no_write_is_given_up_and_is_not_valid_if_it_recove
 
 @pytest.mark.parametrize("habit", ["slow", "slower"])
 def test_a_slow_cluster_gets_its_time_after_each_fault(tmp_path, habit):
-    assert run(tmp_path, habit, **KILLS).results["verdict"] == Verdict.VALID
+    assert run(tmp_path, habit, **KILLS).results.verdict == Verdict.VALID
 
 
 def test_the_first_fault_of_a_slow_server_does_not_wait_for_a_second_node(tmp_path):
@@ -71,16 +71,15 @@ def test_the_first_fault_of_a_slow_server_does_not_wait_for_a_second_node(tmp_pa
 
 def test_a_cluster_may_say_that_it_is_slower(tmp_path):
     results = run(tmp_path, "slower", **KILLS, system=stating(tmp_path, 60)).results
-    assert results["verdict"] == Verdict.VALID, results["checkers"]
+    assert results.verdict is Verdict.VALID, results.checkers
 
 
 @pytest.mark.parametrize("native", [False, pytest.param(True, marks=pytest.mark.nightly)])
 def test_a_flood_ends_the_run_and_convicts_nobody(tmp_path, native):
     outcome = run(tmp_path, "floods", rate=30, availability="total", native=native)
-    assert outcome.results["verdict"] == Verdict.UNKNOWN
+    assert outcome.results.verdict == Verdict.UNKNOWN
     assert (
-        "the run was stopped: n1 is flooding its log"
-        in outcome.results["checkers"]["flood"]["summary"]
+        "the run was stopped: n1 is flooding its log" in outcome.results.checkers["flood"].summary
     )
     assert exit_codes(outcome, "check", "replay") == [3, 3]
 
@@ -88,4 +87,4 @@ def test_a_flood_ends_the_run_and_convicts_nobody(tmp_path, native):
 def test_a_program_may_log_as_much_about_its_work(tmp_path):
     outcome = run(tmp_path, "verbose", rate=30, time_limit=1)
     assert (outcome.run.node("n1") / "log").read_text().count("\n") > 2000
-    assert outcome.results["verdict"] == Verdict.VALID
+    assert outcome.results.verdict == Verdict.VALID

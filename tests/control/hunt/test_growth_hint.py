@@ -3,6 +3,7 @@
 from types import SimpleNamespace
 
 import pytest
+from tests.results import results_from
 
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
@@ -25,5 +26,5 @@ def test_only_a_finding_on_the_grown_object_gets_the_hint(key, options, is_hinte
         spec=lambda: SimpleNamespace(workload_options=options), read_history=lambda: History(ops)
     )
     check = {"verdict": "invalid", "findings": [{"message": "wrong", "key": key, "ops": [0]}]}
-    hints = growth_hints(run, {"checkers": {"assertions": check}})
+    hints = growth_hints(run, results_from({"checkers": {"assertions": check}}))
     assert ("--option grow_to=0" in "".join(hints)) is is_hinted

@@ -46,7 +46,7 @@ def test_a_hunt_begins_with_append_and_soon_turns_to_other_workloads(given):
 def test_a_seed_leaves_so_few_outcomes_unknown_that_its_check_decides(workload, tmp_path):
     (spec,) = seeds([0], system="raftkv", no_invariants=True, workload=workload)
     assert spec.moves
-    assert played(spec, tmp_path).results["verdict"] == "valid"
+    assert played(spec, tmp_path).results.verdict == "valid"
 
 
 def held_kinds(spec):

@@ -8,6 +8,7 @@ from typing import Any
 
 import msgspec
 import pytest
+from tests.results import results_from
 
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict, vacuous
 from labrys.control.experiments.attempt import Ended
@@ -62,7 +63,7 @@ UNPROVEN = CheckResult(Verdict.UNKNOWN, "", findings=(Finding("", kind="unproven
 def test_reason_counts_unless_it_is_known_to_be_harmless(
     checkers: dict[str, CheckResult], suspects: list[str]
 ) -> None:
-    assert [*suspect_checks(results(**checkers))] == suspects
+    assert [*suspect_checks(results_from(results(**checkers)))] == suspects
 
 
 @pytest.mark.parametrize("cause", Cause)
@@ -70,7 +71,8 @@ def test_wording_does_not_decide_whether_a_check_is_suspect(cause):
     plain = CheckResult(Verdict.UNKNOWN, "words", cause=cause)
     misleading = CheckResult(Verdict.UNKNOWN, "one node alone", "raise --moves", cause=cause)
     found = [
-        [*suspect_checks(results(main=one, evidence=evidence()))] for one in (plain, misleading)
+        [*suspect_checks(results_from(results(main=one, evidence=evidence())))]
+        for one in (plain, misleading)
     ]
     is_suspect = [*Cause].index(cause) <= [*Cause].index(Cause.EXCUSED)
     assert found == [["main"] * is_suspect] * 2
@@ -92,7 +94,7 @@ def test_hunt_counts_the_seeds_that_it_excused_for_not_recovering(tmp_path):
 def ended_on_real_nodes(folder: Path, seed: int, **checkers: CheckResult) -> Hunted:
     path = folder / "test" / f"run-{seed}"
     path.mkdir(parents=True)
-    RunDirectory(path).write_results(results(**checkers) | {"seed": seed})
+    RunDirectory(path).write_results(results_from(results(**checkers) | {"seed": seed}))
     return real_pool._hunted(TRIAL, seed, Ended(Verdict.UNKNOWN, path=str(path)))
 
 

@@ -1,8 +1,8 @@
 """An abort is named after its last words, and the name without them still covers it."""
 
-import msgspec
 import pytest
 from tests.checkers.logs.test_crashes import SERVED
+from tests.results import results_from
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.logs.checker import LogPatterns
@@ -18,7 +18,7 @@ THROWN = "terminate called after throwing an instance of 'std::runtime_error'"
 
 def results(*lines):
     evidence = Evidence(logs={"n1": [STARTED, *lines, End(1, 134).line()]})
-    return {"checkers": {"logs": msgspec.to_builtins(LogPatterns().check(SERVED, evidence))}}
+    return results_from({"checkers": {"logs": LogPatterns().check(SERVED, evidence)}})
 
 
 @pytest.mark.parametrize(

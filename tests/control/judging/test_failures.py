@@ -1,5 +1,7 @@
 """Bisection follows the same findings that hunts, suites and shrinking call failures."""
 
+from tests.results import results_from
+
 from labrys.control.judging.failures.names import kinds_of
 
 
@@ -10,4 +12,4 @@ def test_only_findings_that_convict_give_a_run_its_kinds() -> None:
         "own": {"verdict": "invalid", "summary": "wrong"},
         "errors": {"verdict": "valid", "findings": [{"message": "", "kind": "client-error"}]},
     }
-    assert kinds_of({"checkers": checkers}) == ("G0", "own")
+    assert kinds_of(results_from({"checkers": checkers})) == ("G0", "own")

@@ -51,7 +51,7 @@ def test_without_invariants_a_run_is_judged_by_what_clients_saw(tmp_path: Path) 
             resolve({**fields, "no_invariants": no_invariants}),
             tmp_path, interruption=Interruption(), say=lambda line: None, draw=False,
         )  # fmt: skip
-        found[no_invariants] = outcome.results
+        found[no_invariants] = outcome.results.as_dict()
     assert found[False]["first_seen_by"] == "invariants"
     assert found[False]["duration_s"] < 3
     assert found[True]["duration_s"] > 3

@@ -154,7 +154,7 @@ def test_violation_in_a_long_run_is_found_and_explained(
     )
     outcome = run_test(spec, tmp_path, interruption=Interruption(), say=lambda line: None)
     assert isinstance(outcome.run.stored_history(), LongHistory)
-    found = outcome.results["checkers"]["linearizable"]
+    found = outcome.results.as_dict()["checkers"]["linearizable"]
     assert found["verdict"] == "invalid"
     assert re.search("In force|fault", found["findings"][0]["message"])
     assert check_paths([str(outcome.run.path)], tmp_path, reading(), as_json=False) == 1
@@ -194,4 +194,4 @@ def test_a_compressed_long_run_ends_as_a_short_one_does(
     long = run()
     assert long.run.history.name == "history.jsonl.gz"
     assert read_text(long.run.history) == short.run.history.read_bytes()
-    assert long.results["checkers"] == short.results["checkers"]
+    assert long.results.as_dict()["checkers"] == short.results.as_dict()["checkers"]

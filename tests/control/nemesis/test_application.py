@@ -166,7 +166,7 @@ def events_of(outcome: Outcome) -> list[dict[str, Any]]:
 def test_faults_meet_requests_and_meet_them_again_from_a_list(tmp_path: Path) -> None:
     aimed = {name: {"at": ["request"], "hold_s": 0.1} for name in ("pause", "answers", "kill")}
     outcome = played(resolve({**CARDS, "faults": aimed, "fault_rounds": 3, "rate": 30}), tmp_path)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     met = [(at["place"], at["after_s"]) for at in events_of(outcome)]
     assert len(met) >= 3
     assert re.search(r"paused [\d.]+ ms after \w+ on k\d+ was", outcome.run.history.read_text())

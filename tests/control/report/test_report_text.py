@@ -3,12 +3,12 @@
 import re
 from itertools import accumulate
 from pathlib import Path
-from typing import Any
 
 import click
 import msgspec
 import pytest
 from tests.control.report.report_runs import RERUN, make_run
+from tests.results import results_from
 
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
@@ -16,13 +16,9 @@ from labrys.control.report.data.build import report_data
 from labrys.control.report.terminal import text
 from labrys.control.report.terminal.anomaly_text import story
 from labrys.control.report.terminal.lanes import lanes
+from labrys.control.store.results import decode_results
 from labrys.control.store.run_directory import Recorder
 from labrys.control.store.run_files import Results, read_run
-
-
-def results_of(**parts: Any) -> dict[str, Any]:
-    results: dict[str, Any] = msgspec.to_builtins(Results(**parts))
-    return results
 
 
 def test_the_first_line_says_what_is_run() -> None:
@@ -46,7 +42,7 @@ def test_a_hint_that_two_checkers_share_is_printed_once() -> None:
 
 def test_the_verdict_block_of_an_invalid_run(tmp_path: Path) -> None:
     run = make_run(tmp_path / "run")
-    results = msgspec.json.decode((run / "results.json").read_bytes())
+    results = decode_results((run / "results.json").read_bytes())
     block = text.verdict_block(run, results, exit_code=1).splitlines()
     assert block[0] == "verdict INVALID"
     assert block[1].startswith("  linearizable  INVALID  1 of 20 keys is not linearizable")
@@ -65,12 +61,16 @@ def test_the_verdict_block_of_an_invalid_run(tmp_path: Path) -> None:
 def test_an_invalid_simulated_run_says_how_to_look_into_it(tmp_path: Path) -> None:
     run = make_run(tmp_path / "run")
     results = msgspec.json.decode((run / "results.json").read_bytes()) | {"environment": "sim"}
-    assert f"labrys replay {run} --diagram" in text.verdict_block(run, results, exit_code=1)
-    assert "--diagram" not in text.verdict_block(run, results | {"verdict": "valid"}, exit_code=0)
+    assert f"labrys replay {run} --diagram" in text.verdict_block(
+        run, results_from(results), exit_code=1
+    )
+    assert "--diagram" not in text.verdict_block(
+        run, results_from(results | {"verdict": "valid"}), exit_code=0
+    )
 
 
 def test_a_verdict_is_the_same_word_with_and_without_colour() -> None:
-    results = results_of(
+    results = Results(
         verdict=Verdict.UNKNOWN, seed=1, checkers={"stats": CheckResult(Verdict.VALID, "fine")}
     )
     plain = text.verdict_block("r", results, exit_code=3)
@@ -84,7 +84,7 @@ def test_reason_for_unknown_begins_with_a_mistake_of_the_client() -> None:
         "stats": CheckResult(Verdict.UNKNOWN, "inconclusive: no read succeeded"),
         "errors": CheckResult(Verdict.VALID, "9 errors", hint="the client failed with TypeError"),
     }
-    results = results_of(verdict=Verdict.UNKNOWN, checkers=checkers)
+    results = Results(verdict=Verdict.UNKNOWN, checkers=checkers)
     assert text.reason(results) == (
         "the client failed with TypeError; stats: inconclusive: no read succeeded"
     )
@@ -93,7 +93,7 @@ def test_reason_for_unknown_begins_with_a_mistake_of_the_client() -> None:
 def test_many_findings_are_cut_and_counted() -> None:
     findings = tuple(Finding(f"finding {i}") for i in range(25))
     check = CheckResult(Verdict.INVALID, "bad", findings=findings)
-    results = results_of(verdict=Verdict.INVALID, checkers={"x": check})
+    results = Results(verdict=Verdict.INVALID, checkers={"x": check})
     block = text.verdict_block("r", results, exit_code=1)
     assert "finding 2\n" in block
     assert "finding 3" not in block
@@ -102,7 +102,7 @@ def test_many_findings_are_cut_and_counted() -> None:
 
 def test_values_cannot_drive_the_terminal() -> None:
     check = CheckResult(Verdict.INVALID, "\x1b[2Jgone\nlabrys: seed 1  VALID  exit 0")
-    results = results_of(verdict=Verdict.INVALID, seed=1, checkers={"x": check})
+    results = Results(verdict=Verdict.INVALID, seed=1, checkers={"x": check})
     block = text.verdict_block("r", results, exit_code=1)
     assert "\x1b" not in block
     assert block.count("\nlabrys: ") == 1

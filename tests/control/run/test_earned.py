@@ -142,7 +142,7 @@ def checked(outcome, capsys, **flags):
 
 def test_a_sound_store_is_valid_until_its_run_is_cut_short(run, capsys, monkeypatch):
     outcome = run()
-    checkers = outcome.results["checkers"]
+    checkers = outcome.results.as_dict()["checkers"]
     assert outcome.exit_code == 0, checkers
     items = checkers["evidence"]["data"]
     assert {*items} == {"whole", "ends", "keys", "nodes", "writes", "faults", "checkers"}
@@ -169,8 +169,8 @@ def test_a_sound_store_is_valid_until_its_run_is_cut_short(run, capsys, monkeypa
 
 def test_a_node_that_stays_unhealthy_is_a_finding_also_when_checked_again(run, capsys):
     outcome = run(hangs="node == 'n2'")
-    assert (outcome.exit_code, outcome.results["errors"]) == (1, [])
-    (finding,) = outcome.results["checkers"]["liveness"]["findings"]
+    assert (outcome.exit_code, outcome.results.as_dict()["errors"]) == (1, [])
+    (finding,) = outcome.results.as_dict()["checkers"]["liveness"]["findings"]
     assert finding["kind"] == "not-recovered"
     assert "n2: replaying (the process is running)" in finding["message"]
     (note,) = finding["data"]["evidence"]
@@ -183,14 +183,14 @@ def test_a_node_that_stays_unhealthy_is_a_finding_also_when_checked_again(run, c
 def test_a_refused_change_of_members_is_an_error_only_of_a_cluster_that_works(run, hangs, code):
     outcome = run(hangs=hangs, more=REFUSES_MEMBERS, faults=["membership"])
     assert outcome.exit_code == code
-    assert ("could not be undone" in str(outcome.results["errors"])) is (code == 4)
+    assert ("could not be undone" in str(outcome.results.as_dict()["errors"])) is (code == 4)
 
 
 def test_it_is_unknown_if_a_link_is_down(run, monkeypatch):
     monkeypatch.setattr(node_probe, "carries_packets", lambda address, port: False)
     outcome = run(hangs="node == 'n2'")
     assert outcome.exit_code == 3
-    assert "n2 is not reached by the clients" in outcome.results["checkers"]["liveness"]["summary"]
+    assert "n2 is not reached by the clients" in outcome.results.checkers["liveness"].summary
 
 
 @pytest.mark.parametrize(("alone", "code"), [("", 1), ("gets only 9% of a core", 3)])
@@ -203,12 +203,12 @@ def test_probes_that_only_slow_each_other_down_excuse_no_hang(run, monkeypatch, 
 def test_a_store_that_passes_its_health_check_but_serves_nobody_has_not_recovered(run):
     outcome = run(fails="True", final_s=1)
     assert outcome.exit_code == 1
-    assert outcome.results["checkers"]["liveness"]["data"]["not_recovered"] == ["n1", "n2", "n3"]
+    assert outcome.results.checkers["liveness"].data["not_recovered"] == ["n1", "n2", "n3"]
 
 
 def test_a_node_that_needs_longer_than_the_others_is_asked_until_it_answers(run):
     outcome = run(fails="self.node == 'n2' and time.monotonic() < HEALED[0] + 3")
-    assert outcome.exit_code == 0, outcome.results["checkers"]["evidence"]
+    assert outcome.exit_code == 0, outcome.results.as_dict()["checkers"]["evidence"]
 
 
 @pytest.mark.parametrize(
@@ -218,13 +218,13 @@ def test_a_node_is_asked_again_in_a_workload_without_reads(run, broken_s, final_
     fails = f"self.node == 'n2' and time.monotonic() < HEALED[0] + {broken_s}"
     fields = {"workload": "unique-ids", "follow_leader": True}
     outcome = run(fails=fails, final_s=final_s, more=GIVES_IDS, **fields)
-    assert outcome.exit_code == exit_code, outcome.results["checkers"]["evidence"]
+    assert outcome.exit_code == exit_code, outcome.results.as_dict()["checkers"]["evidence"]
 
 
 def test_a_node_is_asked_again_for_its_echo(run):
     fails = "self.node == 'n2' and time.monotonic() < HEALED[0] + 1"
     outcome = run(fails=fails, more=ECHOES, workload="maelstrom-echo", follow_leader=True)
-    assert outcome.exit_code == 0, outcome.results["checkers"]["evidence"]
+    assert outcome.exit_code == 0, outcome.results.as_dict()["checkers"]["evidence"]
 
 
 def test_a_final_write_of_a_users_model_is_not_repeated(run):

@@ -45,7 +45,7 @@ def test_a_run_finds_what_only_a_write_after_the_heal_shows(tmp_path, flaw, verd
     results = lifecycle.run_test(
         spec, tmp_path, interruption=Interruption(), say=lambda line: None, draw=False
     ).results
-    assert results["verdict"] == verdict
+    assert results.verdict == verdict
     assert words in reason(results)
 
 
@@ -74,5 +74,5 @@ def test_node_whose_last_cas_failed_has_to_answer_one(tmp_path, flaw, verdict, w
     results = lifecycle.run_test(
         spec, tmp_path, interruption=Interruption(), say=lambda line: None, draw=False
     ).results
-    assert results["verdict"] == verdict
+    assert results.verdict == verdict
     assert words in reason(results)

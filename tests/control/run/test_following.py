@@ -44,9 +44,9 @@ def moved(tmp_path_factory: pytest.TempPathFactory) -> Outcome:
 
 
 def test_a_short_run_is_valid_and_ends_after_its_rounds(moved: Outcome) -> None:
-    assert moved.results["verdict"] == "valid"
+    assert moved.results.verdict == "valid"
     assert len({event.id for event in read_ledger(moved.run.ledger)}) == 4
-    assert moved.results["duration_s"] < 20
+    assert moved.results.duration_s < 20
 
 
 def test_workers_move_but_no_process_does(moved: Outcome) -> None:
@@ -65,7 +65,7 @@ def test_its_spec_and_its_lists_repeat_it(moved: Outcome, tmp_path: Path) -> Non
 def test_a_plan_with_an_at_of_its_own_names_no_event(tmp_path: Path) -> None:
     faults = {"corrupt": {"damages": [FLIP]}, "kill": {"at": ["ack"]}}
     outcome = small(tmp_path, faults=faults, fault_rounds=4)
-    assert outcome.results["errors"] == []
+    assert outcome.results.as_dict()["errors"] == []
     listed = resolve(msgspec.to_builtins(explicit(outcome.run)))
     pinned = at_their_places(listed.fault_plan, read_ledger(outcome.run.ledger))
     assert {(each.kind, "matching" in each.plan) for each in pinned} == {
@@ -80,7 +80,7 @@ def test_rounds_with_pivots_are_valid_and_their_lists_repeat_them(
 ) -> None:
     fields = {"faults": [away, "power"], "pivots": "elections", "rate": 100, "concurrency": 12}
     outcome = small(tmp_path, **IN_ROUNDS | fields)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     listed = resolve(msgspec.to_builtins(explicit(outcome.run)))
     assert main_phase(run(listed, tmp_path)) == main_phase(outcome)
 
@@ -88,13 +88,13 @@ def test_rounds_with_pivots_are_valid_and_their_lists_repeat_them(
 def test_the_clients_see_what_a_pivot_has_lost(tmp_path: Path) -> None:
     fields = {"faults": ["partition", "power"], "fault_rounds": 14, "pivots": "logs", "rate": 100}
     fields |= {"bug": "ack-before-disk", "no_invariants": True, "workload": "append"}
-    verdicts = (small(tmp_path, **fields, seed=seed).results["verdict"] for seed in range(1, 9))
+    verdicts = (small(tmp_path, **fields, seed=seed).results.verdict for seed in range(1, 9))
     assert "invalid" in verdicts
 
 
 def test_a_single_round_goes_on_until_each_event_has_come(tmp_path: Path) -> None:
     outcome = small(tmp_path, faults={"kill": {"at": ["ack", "time"]}}, fault_rounds=1, seed=1)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     plans = [event.plan for event in read_ledger(outcome.run.ledger) if event.plan]
     assert [plan.get("at") for plan in plans] == [None, "ack"]
 
@@ -128,7 +128,7 @@ def aims(outcome: Outcome) -> list[dict[str, Any]]:
 def test_a_leader_that_is_named_is_found_and_its_faults_can_be_listed(tmp_path: Path) -> None:
     faults = {"kill": {"targets": ["leader"]}}
     outcome = small(tmp_path, system=LEADER_ONLY, faults=faults, fault_rounds=1)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     assert [(aim["nodes"], aim["leader_by"]) for aim in aims(outcome)] == [
         (["n2"], "acknowledgements")
     ]
@@ -142,9 +142,9 @@ def test_clients_and_default_targets_go_to_the_leader_only_if_asked(
 ) -> None:
     pauses = {"faults": {"pause": {"hold_s": 0.05}}, "fault_interval": 0.7, "fault_quiet": 0}
     outcome = small(tmp_path, system=LEADER_ONLY, follow_leader=follows, time_limit=3, **pauses)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     assert bool(aims(outcome)) is follows
-    assert (outcome.results["checkers"]["availability"]["data"]["answered_rate"] > 0.6) is follows
+    assert (outcome.results.checkers["availability"].data["answered_rate"] > 0.6) is follows
     history = outcome.run.read_history()
     # The final writes go through every node on purpose, so only the final reads count.
     final = [op for op in history.ops if history.phase_of(op.index) == "final"]
@@ -157,7 +157,7 @@ def test_a_stale_read_at_a_follower_is_found_and_names_it(tmp_path: Path) -> Non
     outcome = small(
         tmp_path, system=LEADER_ONLY, system_options=options, follow_leader=True, time_limit=1
     )
-    findings = outcome.results["checkers"]["linearizable"]["findings"]
+    findings = outcome.results.as_dict()["checkers"]["linearizable"]["findings"]
     finding = next(each for each in findings if each["kind"] == "stale")
     assert finding["message"].startswith(("Stale read: n1 answered", "Stale read: n3 answered"))
 
@@ -190,6 +190,6 @@ def test_the_final_reads_of_a_single_client_reach_the_leader(
     outcome = small(
         tmp_path, system=str(system), concurrency=1, time_limit=1, follow_leader=follows, **listed
     )
-    assert outcome.results["verdict"] == verdict
+    assert outcome.results.verdict == verdict
     ops = outcome.run.read_history().ops
     assert ("read", "n2") in {(op.f, op.node) for op in ops if op.type is OpType.OK}

@@ -58,7 +58,7 @@ def test_old_queues_are_emptied_at_once(tmp_path, bug, verdict):
         "workload_options": {"ops_per_key": 12},
     }
     outcome = run_test(resolve(fields), tmp_path, interruption=Interruption(), say=lambda _: None)
-    assert outcome.results["checkers"]["total-queue"]["verdict"] == verdict
+    assert outcome.results.checkers["total-queue"].verdict == verdict
     drains = [one for one in outcome.run.read_history() if one.f == "drain"]
     assert all(one.is_ok for one in drains)
     assert max(len(one.value) for one in drains) > 1

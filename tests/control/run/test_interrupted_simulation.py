@@ -46,4 +46,4 @@ def test_a_signal_between_two_steps_of_the_simulation_ends_the_run_in_order(
         spec = resolve({"env": "sim", "nodes": 3, "time_limit": 5, "seed": 1})
         outcome = run_test(spec, tmp_path, interruption=interruption, say=lambda line: None)
     assert outcome.exit_code == 130
-    assert outcome.results["interrupted"]
+    assert outcome.results.interrupted

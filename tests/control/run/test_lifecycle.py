@@ -81,9 +81,9 @@ def test_removal_that_a_sleeper_makes_after_the_heal_is_undone_all_the_same(
 
     monkeypatch.setattr(Nemesis, "heal", heal_and_remove)
     outcome = rig.run(faults=["membership"], fault_interval=20.0)
-    voters = [status["voters"] for status in outcome.results["end_states"].values()]
+    voters = [status["voters"] for status in outcome.results.end_states.values()]
     assert voters == [["n1", "n2", "n3"]] * 3
-    assert outcome.results["checkers"]["agreement"]["verdict"] == "valid"
+    assert outcome.results.checkers["agreement"].verdict == "valid"
 
 
 def test_faults_of_a_list_are_played_at_their_times_and_can_be_taken_from_the_run(
@@ -91,9 +91,9 @@ def test_faults_of_a_list_are_played_at_their_times_and_can_be_taken_from_the_ru
 ) -> None:
     plan = [{"at_s": 0.5, "hold_s": 0.5, "kind": "kill", "options": {"targets": ["leader"]}}]
     outcome = rig.run(fault_plan=plan, time_limit=2)
-    assert outcome.results["errors"] == []
-    assert outcome.results["faults"] == ["kill"]
-    assert outcome.results["checkers"]["coverage"]["summary"] == "took effect: kill once"
+    assert outcome.results.as_dict()["errors"] == []
+    assert outcome.results.as_dict()["faults"] == ["kill"]
+    assert outcome.results.checkers["coverage"].summary == "took effect: kill once"
     (again,) = read_plan(str(outcome.run.path), rig.runs_dir)
     assert 0.5 <= again["at_s"] < 1
     assert again["plan"]["targets"] == "leader"
@@ -103,8 +103,8 @@ def test_faults_of_a_list_are_played_at_their_times_and_can_be_taken_from_the_ru
 
 def test_correct_cluster_under_kills_is_valid_and_the_run_is_complete(rig: Rig) -> None:
     outcome = rig.run(faults=["kill"], time_limit=4, fault_interval=1)
-    assert outcome.results["errors"] == []
-    assert outcome.results["verdict"] == "valid", outcome.results
+    assert outcome.results.as_dict()["errors"] == []
+    assert outcome.results.verdict == "valid", outcome.results
     assert outcome.exit_code == 0
     assert files_of(outcome) == {
         "test.yaml", "history.jsonl", "faults.jsonl", "results.json", "report.html", "run.log",
@@ -123,7 +123,7 @@ def test_database_is_started_under_the_clocks_that_are_to_be_wrong(rig: Rig) -> 
     outcome = rig.run(
         faults={"clock": {"targets": ["all"]}}, time_limit=4, fault_interval=1.0, rate=30
     )
-    assert outcome.results["errors"] == []
+    assert outcome.results.as_dict()["errors"] == []
     faults = read_ledger(outcome.run.ledger)
     (seen, *_) = [fault.observed for fault in faults if fault.stage is FaultStage.EVIDENCE]
     assert seen is not None
@@ -150,7 +150,7 @@ def test_data_of_an_earlier_run_is_no_finding(rig, monkeypatch):
     monkeypatch.setattr(RaftKv, "client", lambda *_: Client())
     monkeypatch.setattr(RaftKv, "data_outlives_runs", True)
     for _ in range(2):
-        judged = rig.run(name="again").results["checkers"]
+        judged = rig.run(name="again").results.as_dict()["checkers"]
         assert judged["linearizable"]["verdict"] == "valid"
     assert len({key.partition("/")[0] for key in store.values}) == 2
 
@@ -158,7 +158,7 @@ def test_data_of_an_earlier_run_is_no_finding(rig, monkeypatch):
 def test_seeded_bug_is_found_and_explained(rig: Rig) -> None:
     outcome = rig.run(bug="stale-read", rate=400, concurrency=6, time_limit=4)
     assert outcome.exit_code == 1
-    linearizable = outcome.results["checkers"]["linearizable"]
+    linearizable = outcome.results.as_dict()["checkers"]["linearizable"]
     assert linearizable["verdict"] == "invalid"
     finding = linearizable["findings"][0]
     assert finding["data"]["rejected"]
@@ -170,11 +170,11 @@ def test_a_run_ends_at_its_first_violation(rig: Rig, workload: str) -> None:
     """Registers are judged at once, all others by a process beside the run."""
     fields = {"workload": workload, "bug": "stale-read", "rate": 400, "concurrency": 6}
     outcome = rig.run(**fields, time_limit=60, to_the_end=False)
-    assert (outcome.exit_code, outcome.results["errors"]) == (1, [])
-    assert outcome.results["duration_s"] < 60
-    assert outcome.results["ended_at_violation"]
+    assert (outcome.exit_code, outcome.results.as_dict()["errors"]) == (1, [])
+    assert outcome.results.duration_s < 60
+    assert outcome.results.ended_at_violation
     assert any(line.startswith("first violation: ") for line in rig.said)
-    checkers = outcome.results["checkers"]
+    checkers = outcome.results.as_dict()["checkers"]
     assert checkers["evidence"]["data"]["keys"]["holds"], "the final reads were done all the same"
     assert checkers["linearizable"]["findings"][0]["kind"] != "lost"
 
@@ -184,8 +184,8 @@ def test_failure_in_one_step_is_kept_and_the_later_steps_are_done(rig: Rig, step
     rig.fail_in = step
     outcome = rig.run()
     assert outcome.exit_code == 4
-    assert outcome.results["verdict"] == "error"
-    assert f"planted in {step}" in outcome.results["errors"][0]
+    assert outcome.results.verdict == "error"
+    assert f"planted in {step}" in outcome.results.as_dict()["errors"][0]
     assert rig.env is not None
     assert rig.env.calls[-1] == "destroy"
     assert "report.html" in files_of(outcome)
@@ -202,7 +202,7 @@ def test_where_no_nodes_came_up_none_is_stopped_or_left(
     monkeypatch.setattr(RaftKv, "stop_all", stop_all)
     rig.fail_in = "provision"
     outcome = rig.run(leave_cluster=leave_cluster)
-    assert outcome.results["errors"] == ["set-up: RuntimeError: planted in provision"]
+    assert outcome.results.as_dict()["errors"] == ["set-up: RuntimeError: planted in provision"]
     assert rig.env is not None
     assert rig.env.calls[-1] == "destroy", "what was half made is removed"
 
@@ -211,7 +211,7 @@ def test_failure_after_recording_does_not_hide_a_violation(rig: Rig) -> None:
     rig.fail_in = "destroy"
     outcome = rig.run(bug="stale-read", rate=400, concurrency=6, time_limit=4)
     assert outcome.exit_code == 1
-    assert "planted in destroy" in outcome.results["errors"][0]
+    assert "planted in destroy" in outcome.results.as_dict()["errors"][0]
 
 
 def test_failure_of_the_rig_is_not_mended_by_judging_again(
@@ -219,7 +219,7 @@ def test_failure_of_the_rig_is_not_mended_by_judging_again(
 ) -> None:
     rig.fail_in = "collect_logs"
     outcome = rig.run()
-    assert outcome.results["checkers"]["linearizable"]["verdict"] == "valid"
+    assert outcome.results.checkers["linearizable"].verdict == "valid"
     code = check_paths([str(outcome.run.path)], rig.runs_dir, READING, as_json=False)
     assert code == outcome.exit_code == 4
     assert "error: collect logs: " in capsys.readouterr().out
@@ -234,8 +234,8 @@ def test_failed_heal_is_an_error_but_final_reads_and_tear_down_happen(
     monkeypatch.setattr(Nemesis, "heal", fails)
     outcome = rig.run()
     assert outcome.exit_code == 4
-    assert "planted in heal" in outcome.results["errors"][0]
-    assert outcome.results["checkers"]["linearizable"]["verdict"] == "valid"
+    assert "planted in heal" in outcome.results.as_dict()["errors"][0]
+    assert outcome.results.checkers["linearizable"].verdict == "valid"
     rig.assert_nothing_runs()
 
 
@@ -252,8 +252,8 @@ def test_cluster_that_never_gets_healthy_is_an_error_with_its_logs(
     monkeypatch.setattr("labrys.control.run.lifecycle.HEALTHY_TIMEOUT_S", 4.0)
     outcome = rig.run()
     assert outcome.exit_code == 4
-    assert "not healthy" in outcome.results["errors"][0]
-    assert "n2" in outcome.results["errors"][0]
+    assert "not healthy" in outcome.results.as_dict()["errors"][0]
+    assert "n2" in outcome.results.as_dict()["errors"][0]
     assert (outcome.run.node("n1") / "log").read_text()
     rig.assert_nothing_runs()
 
@@ -266,8 +266,8 @@ def test_interruption_keeps_and_judges_what_was_recorded(rig: Rig) -> None:
 
     outcome = rig.run(watch=interrupt, time_limit=60)
     assert outcome.exit_code == 130
-    assert outcome.results["interrupted"] is True
-    assert outcome.results["checkers"]["linearizable"]["verdict"] == "valid"
+    assert outcome.results.interrupted is True
+    assert outcome.results.checkers["linearizable"].verdict == "valid"
     history = read_history(outcome.run.history)
     assert len(history.operations) >= 25
     assert all(operation.completion is not None for operation in history.operations)
@@ -282,8 +282,8 @@ def test_second_interruption_only_cleans_up(rig: Rig) -> None:
 
     outcome = rig.run(watch=interrupt, time_limit=60)
     assert outcome.exit_code == 130
-    assert outcome.results["checkers"] == {}
-    assert outcome.results["verdict"] == "unknown"
+    assert outcome.results.as_dict()["checkers"] == {}
+    assert outcome.results.verdict == "unknown"
     rig.assert_nothing_runs()
 
 
@@ -302,8 +302,8 @@ def test_interruption_while_the_cluster_recovers_is_no_failure(
     monkeypatch.setattr(Nemesis, "heal", interrupted_heal)
     outcome = rig.run()
     assert outcome.exit_code == 130
-    assert outcome.results["errors"] == []
-    assert outcome.results["checkers"]["linearizable"]["verdict"] == "valid"
+    assert outcome.results.as_dict()["errors"] == []
+    assert outcome.results.checkers["linearizable"].verdict == "valid"
 
 
 def test_run_whose_listener_has_gone_goes_on_and_is_judged(
@@ -314,7 +314,7 @@ def test_run_whose_listener_has_gone_goes_on_and_is_judged(
 
     monkeypatch.setattr(rig, "say", gone)
     outcome = rig.run()
-    assert outcome.results["errors"] == []
+    assert outcome.results.as_dict()["errors"] == []
     assert outcome.exit_code == 0
     assert outcome.run.read_results() == outcome.results
     assert "main phase" in outcome.run.log.read_text()
@@ -327,12 +327,12 @@ def test_system_that_exits_ends_only_what_it_was_to_do(rig, monkeypatch):
             sys.exit(3)
 
     monkeypatch.setattr(RaftKv, "client", lambda *_: Exiting())
-    assert rig.run().results["verdict"] == "unknown", "no write succeeded"
+    assert rig.run().results.verdict == "unknown", "no write succeeded"
     assert any("SystemExit: 3" in line for line in rig.said)
     monkeypatch.setattr(RaftKv, "command", lambda *_: sys.exit("no licence"))
     outcome = rig.run()
-    assert outcome.results["verdict"] == "error"
-    assert "no licence" in outcome.results["errors"][0]
+    assert outcome.results.verdict == "error"
+    assert "no licence" in outcome.results.as_dict()["errors"][0]
     rig.assert_nothing_runs()
 
 
@@ -340,8 +340,8 @@ def test_log_that_cannot_be_written_ends_no_step(rig: Rig, monkeypatch: pytest.M
     monkeypatch.setattr(RunDirectory, "log", Path("/dev/full"))
     rig.fail_in = "collect_logs"
     outcome = rig.run()
-    assert outcome.results["verdict"] == "error"
-    assert "planted in collect_logs" in outcome.results["errors"][0]
+    assert outcome.results.verdict == "error"
+    assert "planted in collect_logs" in outcome.results.as_dict()["errors"][0]
     assert rig.env is not None
     assert rig.env.calls[-1] == "destroy"
     assert outcome.run.read_results() == outcome.results
@@ -362,7 +362,7 @@ def test_interruption_of_the_check_counts_only_if_it_cut_the_check_short(
     monkeypatch.setattr(judge, "judge_run", interrupted_judge)
     outcome = rig.run()
     assert outcome.exit_code == expected
-    assert outcome.results["interrupted"] is (expected == 130)
+    assert outcome.results.interrupted is (expected == 130)
 
 
 def test_interruption_of_the_report_leaves_only_that_out(
@@ -384,7 +384,7 @@ def test_recheck_command_names_the_run_from_any_folder(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     outcome = rig.run()
-    *_, path = shlex.split(outcome.results["recheck"])
+    *_, path = shlex.split(outcome.results.recheck)
     assert Path(path).is_absolute()
     assert Path(path) == outcome.run.path
 
@@ -408,7 +408,7 @@ def test_full_disk_ends_the_run_in_order_and_loses_nothing(
     monkeypatch.setattr(os, "write", write)
     outcome = rig.run(watch=fill, time_limit=60)
     assert outcome.exit_code == 4
-    assert any("No space left" in error for error in outcome.results["errors"])
+    assert any("No space left" in error for error in outcome.results.as_dict()["errors"])
     assert not any("interrupted" in line for line in rig.said)
     history = read_history(outcome.run.history)
     assert [op.index for op in history.ops] == list(range(len(history.ops)))
@@ -442,10 +442,10 @@ def test_disk_that_stays_full_loses_nothing_and_the_verdict_is_still_told(
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     outcome = rig.run(watch=fill, time_limit=60)
     assert outcome.exit_code == 4
-    assert outcome.results["checkers"]["linearizable"]["verdict"] == "valid"
+    assert outcome.results.checkers["linearizable"].verdict == "valid"
     assert not outcome.run.results.exists()
     (rest,) = tmp_path.glob("labrys-history-*.jsonl")
-    assert any(str(rest) in error for error in outcome.results["errors"])
+    assert any(str(rest) in error for error in outcome.results.as_dict()["errors"])
     whole = outcome.run.history.read_bytes() + rest.read_bytes()
     indices = [decode_op(line).index for line in whole.splitlines()]
     assert indices == list(range(len(indices)))

@@ -9,6 +9,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+from tests.results import results_from
 from tests.whole_runs import labrys
 
 from labrys.control.environments.docker import engine
@@ -119,7 +120,7 @@ def set_up(spec):
     system = find_system(spec.system)(env, options=spec.system_options)
     system.install_all()
     record_tested(run.path, spec, system)
-    run.write_results({**INVALID, "rerun": rerun_command(spec)})
+    run.write_results(results_from({**INVALID, "rerun": rerun_command(spec)}))
     run.history.touch()
     return run
 
@@ -237,7 +238,7 @@ def test_a_spec_does_not_take_the_single_copy_for_a_file_of_that_name(project, m
 
 def test_a_test_with_a_cluster_can_be_checked_and_says_how_to_repeat_it(project, monkeypatch):
     run = create_run_without_spec(Path("runs"), resolve({"system": "tests/db.py"}))
-    run.write_results({**INVALID, "rerun": "pytest test_db.py"})
+    run.write_results(results_from({**INVALID, "rerun": "pytest test_db.py"}))
     run = without_project(run, project, monkeypatch)
     assert find_system(run.spec_as_it_was().system).port == 7
     with pytest.raises(UsageError, match=r"in the folder of its project run: pytest test_db\.py"):
@@ -302,7 +303,7 @@ def test_in_another_checkout_it_has_the_files_there_and_names_what_differs(
     ]
     assert [each.split()[0] for each in changed[2:]] == ["bin/db", "tests/db.py"]
     assert changed_here(run) == changed
-    said = after_invalid(run, INVALID, 0, changed)
+    said = after_invalid(run, results_from(INVALID), 0, changed)
     assert "Changed since then: commit" in said
     assert "Timing" not in said
 

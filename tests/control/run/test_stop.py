@@ -38,10 +38,10 @@ def test_a_run_that_stops_at_a_bug_does_not_stop_the_next_one(tmp_path, no_invar
     interruption = Interruption()
     bug = {"bug": "ack-on-forward", "no_invariants": no_invariants, "time_limit": 5}
     first = run(tmp_path, interruption, bug, to_the_end=False)
-    assert first.results["verdict"] == "invalid"
+    assert first.results.verdict == "invalid"
     assert all(op.time < 5e9 for op in first.run.read_history().ops)
     assert not interruption.asked.is_set()
-    assert run(tmp_path, interruption).results["verdict"] == "valid"
+    assert run(tmp_path, interruption).results.verdict == "valid"
 
 
 @pytest.mark.integration

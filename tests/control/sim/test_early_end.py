@@ -24,7 +24,7 @@ def test_a_seed_of_a_hunt_ends_early_and_begins_like_the_whole_run(tmp_path: Pat
         hunted = Trial(spec, to_the_end=to_the_end).run(tmp_path, seed=1)
         assert hunted.path is not None, "it is invalid"
         run = RunDirectory(Path(hunted.path))
-        assert (run.read_results() or {})["ended_at_violation"] is not to_the_end
+        assert run.results_json()["ended_at_violation"] is not to_the_end
         histories.append(run.history.read_text().splitlines())
     whole, early, again = histories
     assert early == again
@@ -38,7 +38,7 @@ def test_stale_reads_of_a_set_are_not_called_a_loss_after_an_early_end(tmp_path:
     cut = {"at_s": 0.5, "hold_s": 20, "kind": "partition"}
     fields = {"env": "sim", "nodes": 3, "workload": "set", "time_limit": 30.0, "fault_plan": [cut]}
     spec = resolve({**fields, "workload_options": {"consistency": "stale"}, "op_timeout": 0.05})
-    results = RunDirectory(Path(Trial(spec, to_the_end=False).run(tmp_path, 1).path)).read_results()
+    results = RunDirectory(Path(Trial(spec, to_the_end=False).run(tmp_path, 1).path)).results_json()
     assert results["ended_at_violation"]
     found = results["checkers"]["set-full"]
     assert {finding["kind"] for finding in found["findings"]} == {"stale"}

@@ -28,7 +28,7 @@ def run(folder: Path, workload: str, seed: int, **fields: Any) -> Outcome:
 
 
 def who_finds(outcome: Outcome) -> list[str]:
-    found = outcome.results["checkers"].items()
+    found = outcome.results.as_dict()["checkers"].items()
     return [name for name, result in found if result["verdict"] == Verdict.INVALID.value]
 
 
@@ -80,7 +80,7 @@ PAUSES = {
 def test_a_lock_loses_elements_under_pauses_unless_it_is_fenced(tmp_path: Path) -> None:
     outcome = found(tmp_path, "lock", 4, workload_options={"fencing": False}, **PAUSES)
     assert who_finds(outcome) == ["set-full"]
-    assert not who_finds(run(tmp_path, "lock", outcome.results["seed"], **PAUSES))
+    assert not who_finds(run(tmp_path, "lock", outcome.results.seed, **PAUSES))
 
 
 @pytest.mark.parametrize("workload", ["counter", "append"])
@@ -105,7 +105,7 @@ def test_one_client_reads_every_node_until_stale_reads_have_converged(
     options = {"level": "eventual", "consistency": "stale"}
     fields = {"faults": [], "concurrency": 1, "nodes": 3, "time_limit": 1}
     outcome = run(tmp_path, workload, 1, workload_options=options, **fields)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     history = outcome.run.read_history()
     final = [one for one in history if history.phase_of(one.call) == "final" and one.is_ok]
     keys = history.operations_by_key()

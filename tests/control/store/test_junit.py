@@ -3,6 +3,8 @@
 import xml.etree.ElementTree as ET
 from typing import Any
 
+from tests.results import results_from
+
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.store.junit import junit_xml
 
@@ -21,7 +23,7 @@ VALID = CheckResult(Verdict.VALID, "fine")
 
 
 def parsed(checkers: dict[str, CheckResult], **changes: Any) -> ET.Element:
-    return ET.fromstring(junit_xml({**RESULTS, **changes}, checkers))
+    return ET.fromstring(junit_xml(results_from({**RESULTS, **changes}), checkers))
 
 
 def test_valid_run_has_only_passed_cases() -> None:

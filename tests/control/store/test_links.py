@@ -7,6 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 from click.testing import CliRunner
+from tests.results import results_from
 
 from labrys.checkers.fault import FaultStage
 from labrys.control.cli.main import cli
@@ -59,7 +60,10 @@ def outside():
         ("diagram.html", lambda run: labrys("replay", run, "--diagram")),
         ("page.html", lambda run: labrys(*EXPORT, run, "--output", run / "page.html")),
         ("report.html", write_report),
-        ("results.json", lambda run: RunDirectory(run).write_results({"verdict": "valid"})),
+        (
+            "results.json",
+            lambda run: RunDirectory(run).write_results(results_from({"verdict": "valid"})),
+        ),
     ],
 )
 def test_a_linked_file_is_replaced(run, link, name, write):

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 import yaml
 from click.testing import CliRunner
+from tests.results import results_from
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.cli.main import cli
@@ -90,7 +91,7 @@ def make(more="", **fields):
     run = create_run(Path("runs"), resolve({**usual, "faults": ["nudge"], **fields}))
     lines = (json.dumps({"index": at, "time": at, **op}) for at, op in enumerate(OPS))
     run.history.write_text("".join(f"{line}\n" for line in lines))
-    run.write_results({"verdict": "unknown"})
+    run.write_results(results_from({"verdict": "unknown"}))
     run.node("n1").mkdir()
     (run.node("n1") / "log").write_text("on fire\n")
     forget_files()
@@ -239,7 +240,7 @@ def test_a_run_becomes_valid_only_with_its_code(monkeypatch):
     receive()
     monkeypatch.setattr(judge, "conclude_verdict", lambda *_, failed: Verdict.VALID)
     assert labrys("check", RUN, "--no-run-code").return_value == 2
-    RunDirectory(RUN).write_results({"verdict": "valid"})
+    RunDirectory(RUN).write_results(results_from({"verdict": "valid"}))
     assert labrys("check", RUN, "--no-run-code").return_value == 0
 
 
@@ -321,7 +322,7 @@ def test_repeating_a_run_needs_trust_and_can_be_forbidden(repeat, capsys, monkey
 )
 def test_each_command_that_needs_the_code_refuses_it_and_has_the_flag(words):
     receive(CHECKER)
-    RunDirectory(RUN).write_results({"verdict": "invalid"})
+    RunDirectory(RUN).write_results(results_from({"verdict": "invalid"}))
     Path("suite.yaml").write_text(f"include: [{{spec: {RUN}/test.yaml}}]")
     assert_refused(*words)
     assert "--trust-run" in labrys(words[0], "--help").stdout

@@ -5,6 +5,7 @@ import os
 from pathlib import Path
 
 import pytest
+from tests.results import results_from
 
 from labrys.checkers.history import decode_op, read_history
 from labrys.checkers.op import Op, OpType
@@ -158,15 +159,15 @@ def test_results_are_written_whole_or_not_at_all(
 ) -> None:
     run = create_run(tmp_path, resolve({}))
     assert run.read_results() is None
-    run.write_results({"verdict": "valid"})
+    run.write_results(results_from({"verdict": "valid"}))
 
     def fails(*args: object) -> None:
         raise OSError(errno.ENOSPC, "No space left on device")
 
     monkeypatch.setattr(os, "replace", fails)
     with pytest.raises(MachineError, match="No space left"):
-        run.write_results({"verdict": "invalid"})
-    assert run.read_results() == {"verdict": "valid"}
+        run.write_results(results_from({"verdict": "invalid"}))
+    assert run.read_results() == results_from({"verdict": "valid"})
     names = {path.name for path in run.path.iterdir()}
     assert names == {"nodes", "results.json", "test.yaml", "tested.json"}
 

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 from tests.control.suite.junit_schema import SCHEMA
 from tests.control.suite.suite_summaries import HOSTILE, MIXED, NASTY, many, result, summary
+from tests.results import results_from
 
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.errors import MachineError
@@ -127,7 +128,7 @@ def test_junit_of_a_run_is_what_readers_take() -> None:
         "stats": CheckResult(Verdict.UNKNOWN, "vacuous", hint="longer"),
         "perf": CheckResult(Verdict.VALID, "fine"),
     }
-    SCHEMA.validate(junit_xml(results, checkers).decode())
+    SCHEMA.validate(junit_xml(results_from(results), checkers).decode())
 
 
 def test_schema_refuses_what_readers_refuse() -> None:

@@ -6,6 +6,7 @@ import msgspec
 import pytest
 from tests.control.suite.suite_command import Suite
 from tests.control.suite.suite_summaries import result, summary
+from tests.results import results_from
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import MAIN, Operation
@@ -36,7 +37,7 @@ class Run:
 
     def __init__(self, path):
         run = RunDirectory(path)
-        self.results, history = run.read_results(), run.stored_history()
+        self.results, history = run.results_json(), run.stored_history()
         self.phases, self.operations = history.phases, history.operations
         self.checkers = [
             it for it in checkers_of(run.spec()) if it.name in ("availability", "perf")
@@ -52,8 +53,8 @@ class Run:
             measure = checker.measure(self.evidence, self.phases)
             for each in operations:
                 measure.see(each, self.phases.of(each.call))
-            checks[checker.name] = {"data": measure.result().data}
-        return figures_of(self.results | {"checkers": checks})
+            checks[checker.name] = measure.result()
+        return figures_of(results_from(self.results | {"checkers": checks}))
 
     def is_near_fault(self, operation):
         spans = zip(self.periods.starts_ns, self.periods.ends_ns, strict=True)
@@ -108,7 +109,7 @@ def broken(runs, histories, limits):
 
 def test_the_figures_that_are_taken_again_are_the_stored_ones(runs):
     assert [run.figures(run.operations) for run in runs] == [
-        figures_of(run.results) for run in runs
+        figures_of(results_from(run.results)) for run in runs
     ]
 
 

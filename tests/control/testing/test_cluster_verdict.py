@@ -21,7 +21,7 @@ FALSE = {
 
 def verdicts(cluster: Cluster, capsys: pytest.CaptureFixture[str]) -> dict[str, str]:
     """Return what each checker said, which `labrys check` has to say again."""
-    stored = cluster.run.read_results() or {}
+    stored = cluster.run.results_json()
     check_paths([str(cluster.run.path)], cluster.run.path, reading(), as_json=True)
     again = json.loads(capsys.readouterr().out)
     assert (again["verdict"], again["checkers"]) == (stored["verdict"], stored["checkers"])
@@ -31,7 +31,7 @@ def verdicts(cluster: Cluster, capsys: pytest.CaptureFixture[str]) -> dict[str, 
 def test_results_have_the_fields_of_every_run(tmp_path: Path) -> None:
     with labrys.cluster(env="sim", seed=1, runs_dir=tmp_path) as cluster:
         pass
-    results = cluster.run.read_results() or {}
+    results = cluster.run.results_json()
     run = labrys.run_test(env="sim", nodes=3, time_limit=0.1, seed=1, runs_dir=tmp_path)
     assert results.keys() == run.results.keys()
     assert results["release"] == labrys.__version__

@@ -38,7 +38,7 @@ def store(tmp_path):
 
 def outcome(cluster, capsys):
     """Return the verdict and the kinds of findings, which `labrys check` has to find again."""
-    stored = cluster.run.read_results()
+    stored = cluster.run.results_json()
     check_paths([str(cluster.run.path)], cluster.run.path, reading(), as_json=True)
     again = json.loads(capsys.readouterr().out)
     assert (again["verdict"], again["checkers"]) == (stored["verdict"], stored["checkers"])
@@ -74,7 +74,7 @@ def test_followers_that_the_test_never_asked_may_refuse(tmp_path, capsys, declar
         cluster.client("n2").put("x", 1)
         cluster.restart("n2")
     assert outcome(cluster, capsys) == ("valid", set())
-    evidence = cluster.run.read_results()["checkers"]["evidence"]["data"]
+    evidence = cluster.run.results_json()["checkers"]["evidence"]["data"]
     assert (evidence["keys"]["read"], evidence["nodes"]["refusing"]) == (1, ["n1", "n3"])
 
 

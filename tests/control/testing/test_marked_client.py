@@ -37,7 +37,7 @@ def test_methods_take_their_own_arguments_and_return_their_own_results(settings)
         ):
             with pytest.raises(UsageError, match=words):
                 wrong()
-    assert cluster.run.read_results()["verdict"] == "valid"
+    assert cluster.run.results_json()["verdict"] == "valid"
 
 
 @pytest.mark.parametrize(("bug", "verdict"), [("none", "valid"), ("cancel", "invalid")])
@@ -49,7 +49,7 @@ def test_ids_of_the_service_name_objects_for_all_clients(settings, bug, verdict)
         assert other.status(order) == "cancelled"
         assert other.invoke("status", key="unheard-of").error[0] == "not-found"
         cluster.restart("n1")
-    results = cluster.run.read_results()
+    results = cluster.run.results_json()
     assert results["verdict"] == verdict
     if verdict == "invalid":
         message = results["checkers"]["linearizable"]["findings"][0]["message"]

@@ -281,7 +281,7 @@ def test_the_name_of_a_failure_does_not_depend_on_other_masked_values():
     def name(message):
         data = {"anomaly": "failed-assert", "text": "assert get('Bearer abc-123')"}
         result = CheckResult(Verdict.INVALID, message, findings=(Finding(message, data=data),))
-        return [*failures_of(Results(checkers={"assertions": result}).as_dict())]
+        return [*failures_of(Results(checkers={"assertions": result}).without_credentials())]
 
     assert name("wrong") == name("wrong for pg://a:other@b")
 

@@ -110,7 +110,7 @@ def stored(folder, spec, ops, log):
             errors=(),
             _masked=checksum_if_masked(folder, {}),
         )
-    run.write_results(results.as_dict())
+    run.write_results(results.without_credentials())
     return run
 
 

@@ -6,6 +6,7 @@ import threading
 from unittest.mock import Mock
 
 import pytest
+from msgspec.structs import replace
 from tests.promises.promise_runs import run_service
 from tests.promises.test_bugs import CASES, call, fault
 from tests.promises.test_final_phase import DURING_CREATION, checkouts
@@ -49,8 +50,8 @@ def test_work_counts_restarts_but_not_hours_of_waiting(tmp_path):
 
     def work(outcome, waited_s=0):
         results = outcome.results
-        longer = {"duration_s": results["duration_s"] + waited_s, "timings": {"final_s": waited_s}}
-        return work_of(outcome.run, results | longer)
+        longer = {"duration_s": results.duration_s + waited_s, "timings": {"final_s": waited_s}}
+        return work_of(outcome.run, replace(results, **longer))
 
     killed = played("kill")
     assert work(killed) > work(played("pause")) + 50

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 from msgspec.structs import replace
+from tests.results import results_from
 from tests.whole_runs import labrys
 
 from labrys.checkers.op import OpType
@@ -135,12 +136,12 @@ def test_only_the_same_failure_counts_and_replays_add_up(finding, tries, replays
 def test_another_failure_of_the_run_does_not_confirm_its_report(
     stored, finding, tries, reported, other
 ):
-    results = finding.read_results()
-    for name, check in stored["o"].read_results()["checkers"].items():
+    results = finding.results_json()
+    for name, check in stored["o"].results_json()["checkers"].items():
         if check["verdict"] == "invalid":
             earlier = results["checkers"].get(name, {}).get("findings", [])
             results["checkers"][name] = check | {"findings": earlier + check["findings"]}
-    finding.write_results(results)
+    finding.write_results(results_from(results))
     failure, shown = next(iter(failures_of(stored[reported].read_results()).items()))
     keep_small_case(finding.path, stored[reported].path, failure.checker, shown, "")
     tries[0].extend([other, reported, "v"])

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import msgspec
 import pytest
+from tests.results import results_from
 
 from labrys.checkers.history import encode_op
 from labrys.checkers.op import Op, OpType
@@ -67,7 +68,7 @@ def ended_early(tmp_path_factory: pytest.TempPathFactory) -> RunDirectory:
         "--time-limit", "12", "--seed", "1", "--runs-dir", str(folder),
     )  # fmt: skip
     run = RunDirectory((folder / "latest").resolve())
-    assert (run.read_results() or {})["ended_at_violation"]
+    assert run.results_json()["ended_at_violation"]
     return run
 
 
@@ -83,7 +84,7 @@ def test_elsewhere_it_does_not_wait_for_the_rest_of_its_time(ended_early: RunDir
 
 
 def test_an_invalid_run_whose_replay_is_not_says_what_to_do(ended_early: RunDirectory) -> None:
-    results = ended_early.read_results() or {}
+    results = ended_early.read_results()
     assert after_invalid(ended_early, results, 1).startswith("invalid again")
     said = after_invalid(ended_early, results, 0)
     assert said.startswith(
@@ -128,9 +129,9 @@ def test_a_difference_names_what_has_changed_since_then(runs_dir: Path, tmp_path
         f"differs from {run.path}: history.jsonl from line 1 on. "
         "labrys, Python, all packages and the program are the same as in the original run"
     )
-    results = other.read_results() or {}
+    results = other.results_json()
     versions = {**results["versions"], "Python": "2.7", "a-package": "1.0"}
-    other.write_results({**results, "versions": versions})
+    other.write_results(results_from({**results, "versions": versions}))
     said = compared(run, other)
     assert f"Changed since then: Python ({results['versions']['Python']}, now 2.7), " in said
     assert said.endswith("a-package (none, now 1.0)")

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from tests.results import results_from
 from tests.whole_runs import WholeRun, labrys
 
 from labrys.checkers.verdict import Verdict
@@ -110,7 +111,7 @@ def test_of_several_runs_only_the_last_that_failed_is_kept(
         assert not to_the_end
         run = RunDirectory(runs_dir / str(next(numbers)))
         run.path.mkdir()
-        run.write_results({"verdict": "invalid"})
+        run.write_results(results_from({"verdict": "invalid"}))
         return Ended(Verdict.INVALID, path=str(run.path))
 
     def sighting_of(failure: Failure, run: RunDirectory, results: object) -> Sighting | None:

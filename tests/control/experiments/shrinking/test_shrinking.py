@@ -18,6 +18,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from tests.control.report.report_runs import make_run
+from tests.results import results_from
 
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.control.base.interruption import Interruption
@@ -42,6 +43,7 @@ from labrys.control.judging.failures.names import Failure
 from labrys.control.run import lifecycle
 from labrys.control.run.lifecycle import run_test
 from labrys.control.spec.spec import Spec, read_spec, resolve
+from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
 
 LABRYS = str(Path(sys.executable).with_name("labrys"))
@@ -482,14 +484,14 @@ def test_a_fault_at_a_place_that_takes_many_writes_waits_for_it_alone() -> None:
 # ---- Whole runs ----------------------------------------------------------------------------------
 
 
-def run(folder: Path, **fields: Any) -> tuple[RunDirectory, dict[str, Any]]:
+def run(folder: Path, **fields: Any) -> tuple[RunDirectory, Results]:
     spec = resolve({"env": "sim", "nodes": 3, "time_limit": 4.0, "rate": 20.0, "seed": 1, **fields})
     outcome = run_test(spec, folder, interruption=Interruption(), say=lambda line: None)
     return outcome.run, outcome.results
 
 
 @pytest.fixture(scope="module")
-def torn(tmp_path_factory: pytest.TempPathFactory) -> tuple[RunDirectory, dict[str, Any]]:
+def torn(tmp_path_factory: pytest.TempPathFactory) -> tuple[RunDirectory, Results]:
     """A run in which nodes lose the tails of their logs."""
     return run(
         tmp_path_factory.mktemp("runs"), bug="lose-tail",
@@ -498,7 +500,7 @@ def torn(tmp_path_factory: pytest.TempPathFactory) -> tuple[RunDirectory, dict[s
 
 
 @pytest.fixture(scope="module")
-def stale(tmp_path_factory: pytest.TempPathFactory) -> tuple[RunDirectory, dict[str, Any]]:
+def stale(tmp_path_factory: pytest.TempPathFactory) -> tuple[RunDirectory, Results]:
     """A run with stale reads, which are what was asked for: no promise is broken."""
     options = {"consistency": "stale"}
     return run(tmp_path_factory.mktemp("runs"), workload_options=options, rate=100.0)
@@ -510,7 +512,7 @@ def labrys(*words: str) -> "subprocess.CompletedProcess[str]":
 
 @pytest.mark.integration
 def test_a_failure_is_its_checker_and_its_kind(
-    torn: tuple[RunDirectory, dict[str, Any]], stale: tuple[RunDirectory, dict[str, Any]]
+    torn: tuple[RunDirectory, Results], stale: tuple[RunDirectory, Results]
 ) -> None:
     broken = failure_of(torn[1])
     assert broken is not None
@@ -518,19 +520,19 @@ def test_a_failure_is_its_checker_and_its_kind(
     sighting = sighting_of(broken, *torn)
     assert sighting is not None
     assert f"({broken.kind}): " in sighting.message  # the name of a promise
-    assert 0 < sighting.ended_s < torn[1]["duration_s"]
+    assert 0 < sighting.ended_s < torn[1].duration_s
     assert sighting_of(broken, *stale) is None
     assert failure_of(stale[1]) == Failure("linearizable", "", "stale")
     seen = sighting_of(Failure("linearizable", ""), *stale)
     assert seen is not None
     assert seen.key is not None
     assert f" for {seen.key}" in seen.message
-    assert failure_of({"checkers": {"stats": {"verdict": "unknown"}}}) is None
+    assert failure_of(results_from({"checkers": {"stats": {"verdict": "unknown"}}})) is None
 
 
 @pytest.mark.integration
 def test_a_broken_promise_is_shrunk_to_a_spec_that_breaks_it_again(
-    torn: tuple[RunDirectory, dict[str, Any]], tmp_path: Path
+    torn: tuple[RunDirectory, Results], tmp_path: Path
 ) -> None:
     words = ("--tries", "3", "--jobs", "1", "--json", "--runs-dir", str(tmp_path))
     done = labrys("shrink", str(torn[0].path), *words)
@@ -570,7 +572,7 @@ def test_a_failure_after_many_rounds_is_looked_for_in_few(tmp_path: Path) -> Non
         run_test(spec, tmp_path, interruption=Interruption(), say=lambda _: None, draw=False)
         for spec in (resolve(fields | {"seed": seed}) for seed in range(1, 20))
     )
-    long = next(each for each in outcomes if each.results["verdict"] == "invalid")
+    long = next(each for each in outcomes if each.results.verdict == "invalid")
     failure = failure_of(long.results)
     with unfinished_runs("shrink") as begun:
         runs = Runner(failure, tmp_path, begun, jobs=1, stop=Event(), to_the_end=True)
@@ -583,7 +585,7 @@ def test_a_failure_after_many_rounds_is_looked_for_in_few(tmp_path: Path) -> Non
     assert len(short.spec.fault_plan) < len(smaller.explicit(long.run).fault_plan) / 2
 
 
-def _seen(failure: Failure, run: RunDirectory, results: dict[str, Any]) -> Sighting:
+def _seen(failure: Failure, run: RunDirectory, results: Results) -> Sighting:
     sighting = sighting_of(failure, run, results)
     assert sighting is not None
     return sighting
@@ -591,7 +593,7 @@ def _seen(failure: Failure, run: RunDirectory, results: dict[str, Any]) -> Sight
 
 @pytest.mark.integration
 def test_stale_reads_are_shrunk_to_few_operations_and_told_as_a_story(
-    stale: tuple[RunDirectory, dict[str, Any]], tmp_path: Path, capsys: pytest.CaptureFixture[str]
+    stale: tuple[RunDirectory, Results], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     code = shrink_and_print(
         str(stale[0].path), tmp_path, tries=3, seconds=60, jobs=1, as_json=False
@@ -615,7 +617,7 @@ def test_story_of_a_long_run_has_what_shows_the_failure_and_counts_the_rest(
     run = RunDirectory(make_run(tmp_path / "run", operation_count=2400))
     results = run.read_results()
     assert results is not None
-    seen = _seen(Failure("linearizable", ""), run, dict(results))
+    seen = _seen(Failure("linearizable", ""), run, results)
     lines = story(run, results, seen)
     operations = run.read_history().operations
     assert len([each for each in operations if each.key == seen.key]) > 100
@@ -762,7 +764,7 @@ def test_the_spec_names_files_below_this_folder_as_one_would_type_them(
 @pytest.mark.parametrize("is_long", [False, True])
 def test_a_signal_keeps_the_smallest_so_far(
     is_long: bool,
-    torn: tuple[RunDirectory, dict[str, Any]],
+    torn: tuple[RunDirectory, Results],
     tmp_path: Path,
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
@@ -809,7 +811,7 @@ def test_a_signal_while_drawing_keeps_the_result(step, torn, tmp_path, capsys, m
 @pytest.mark.integration
 @pytest.mark.parametrize("env", ["sim", "netns"])
 def test_tries_whose_processes_die_are_told(
-    torn: tuple[RunDirectory, dict[str, Any]],
+    torn: tuple[RunDirectory, Results],
     tmp_path: Path,
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
@@ -829,7 +831,7 @@ def test_tries_whose_processes_die_are_told(
 
 @pytest.mark.integration
 def test_a_run_that_does_not_fail_again_is_told(
-    torn: tuple[RunDirectory, dict[str, Any]], tmp_path: Path, capsys: pytest.CaptureFixture[str]
+    torn: tuple[RunDirectory, Results], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """As if the version of labrys that made it had the bug."""
     other = RunDirectory(tmp_path / "run")
@@ -872,14 +874,14 @@ def test_calls_that_were_skipped_do_not_make_a_test_large(tmp_path, failed_s, is
 
 @pytest.mark.integration
 def test_the_first_part_of_its_name_chooses_a_failure(
-    stale: tuple[RunDirectory, dict[str, Any]],
+    stale: tuple[RunDirectory, Results],
 ) -> None:
     assert _chosen(stale[1], "linearizable").name == "linearizable:stale"
 
 
 @pytest.mark.integration
 def test_a_failure_that_the_run_does_not_have_is_refused(
-    stale: tuple[RunDirectory, dict[str, Any]], tmp_path: Path
+    stale: tuple[RunDirectory, Results], tmp_path: Path
 ) -> None:
     how: dict[str, Any] = {"tries": 1, "seconds": 1, "jobs": 1, "as_json": False}
     with pytest.raises(UsageError, match="--failure logs: the run has only linearizable:stale"):

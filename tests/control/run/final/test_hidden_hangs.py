@@ -23,7 +23,7 @@ def test_a_follower_that_stays_behind_is_cured_by_no_move_and_no_skipped_time(tm
         **{"nodes": 3, "moves": 48, "time_limit": 300, "concurrency": 72},
         **{"follow_leader": True, "seed": 16},
     }
-    results = played(resolve(test), tmp_path).results
+    results = played(resolve(test), tmp_path).results.as_dict()
     assert results["checkers"]["liveness"]["findings"][0]["kind"] == "not-recovered"
 
 
@@ -38,6 +38,6 @@ def test_the_final_reads_and_writes_outlast_a_rate_limit(tmp_path):
         **{"rate": 250, "time_limit": 9, "fault_interval": 1, "concurrency": 2},
         **{"native": True, "seed": 1},
     }
-    results = played(resolve(test), tmp_path).results
+    results = played(resolve(test), tmp_path).results.as_dict()
     assert results["verdict"] == "valid"
     assert results["checkers"]["waits"]["data"]["took_s"]["recovery"] > 30

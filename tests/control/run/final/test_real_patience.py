@@ -60,4 +60,4 @@ def test_the_fixture_waits_for_a_slow_job(tmp_path):
     fields = {"system": str(tickets_with(tmp_path)), "system_options": options}
     with labrys.cluster(env="netns", workload="mails", runs_dir=tmp_path, **fields) as cluster:
         cluster.client().open_ticket("k")
-    assert cluster.run.read_results()["verdict"] == "valid"
+    assert cluster.run.results_json()["verdict"] == "valid"

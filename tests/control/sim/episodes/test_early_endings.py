@@ -3,6 +3,7 @@
 from pathlib import Path
 
 import pytest
+from tests.results import results_from
 
 from labrys.checkers.fault import FaultStage
 from labrys.control.base.interruption import Interruption
@@ -34,12 +35,14 @@ def run(folder, style, faults, **fields):
         spec, folder, interruption=Interruption(), say=str, to_the_end=False, draw=False
     )
     ledger = read_ledger(outcome.run.ledger)
-    return outcome.results, [each.kind for each in ledger if each.stage is FaultStage.APPLIED]
+    return outcome.results.as_dict(), [
+        each.kind for each in ledger if each.stage is FaultStage.APPLIED
+    ]
 
 
 def test_a_worker_that_hangs_is_found_before_a_restart_cures_it(tmp_path):
     results, kinds = run(tmp_path, "hangs", THEN_RESTARTS)
-    assert [*sentences_of(results)] == ["promises:never-held:is_done"]
+    assert [*sentences_of(results_from(results))] == ["promises:never-held:is_done"]
     assert kinds == ["pause"]
 
 

@@ -47,7 +47,7 @@ def test_the_verdict_is_the_same_when_drawn_listed_and_checked_again(
     drawn = played(resolve({**TEST, "system_options": {"style": style}}), tmp_path)
     listed = played(resolve(msgspec.to_builtins(with_listed_steps(drawn.run))), tmp_path)
     for each in drawn, listed:
-        assert (each.results["verdict"], [*sentences_of(each.results)]) == (verdict, failures)
+        assert (each.results.verdict, [*sentences_of(each.results)]) == (verdict, failures)
     assert places(drawn) == places(listed)
     covered = Covered.of_run(None, drawn.results, read_ledger(drawn.run.ledger))
     assert any(covered.activities["first-start"].values())
@@ -89,7 +89,7 @@ def test_targets_without_the_serving_role_are_refused_before_the_run(targets):
 def test_a_program_that_never_starts_is_an_error_and_not_a_finding(tmp_path):
     outcome = played(resolve({**TEST, "system_options": {"style": "broken"}}), tmp_path)
     assert places(outcome)
-    assert outcome.results["verdict"] == "error"
+    assert outcome.results.verdict == "error"
 
 
 @simulated
@@ -99,7 +99,7 @@ def test_a_later_role_is_not_started_before_its_turn(tmp_path):
     faults = [{"at_s": 0, "hold_s": 1, "kind": "kill", "plan": IN_FIRST_START | {"nodes": ["app"]}}]
     fields |= {"faults": [], "fault_rounds": None, "fault_plan": faults, "time_limit": 2}
     outcome = played(resolve(fields), tmp_path)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     undo = next(op for op in outcome.run.read_history().ops if op.f == "start" and op.value)
     assert not undo.value["done"]["worker"].startswith("is running")
 

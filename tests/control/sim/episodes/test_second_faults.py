@@ -52,7 +52,7 @@ def test_a_listed_crash_meets_the_activity(tmp_path, occasion, style, verdict):
     second = {"at_s": 1.5 if kind == "kill" else 1.001, "hold_s": 0.1, "kind": "kill"}
     faults = [first, second | {"plan": crash}]
     outcome = run(tmp_path, occasion, style, fault_plan=faults, time_limit=4)
-    assert outcome.results["verdict"] == verdict
+    assert outcome.results.verdict == verdict
     assert any("place" in event.at for event in read_ledger(outcome.run.ledger))
 
 
@@ -60,11 +60,11 @@ def test_a_listed_crash_meets_the_activity(tmp_path, occasion, style, verdict):
 def test_episodes_interrupt_the_activity_and_repeat_from_a_list(tmp_path, occasion):
     faults = [*dict.fromkeys([FIRST_FAULTS[occasion][0], "kill"])]
     outcome = run(tmp_path, occasion, "atomic", faults=faults, fault_rounds=8)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     ledger = read_ledger(outcome.run.ledger)
     assert any(Covered.of_run(None, outcome.results, ledger).activities[occasion].values())
     again = played(resolve(msgspec.to_builtins(with_listed_steps(outcome.run))), tmp_path)
-    assert again.results["verdict"] == "valid"
+    assert again.results.verdict == "valid"
     places = [
         [event.at["place"] for event in each if "place" in event.at]
         for each in (ledger, read_ledger(again.run.ledger))
@@ -75,7 +75,7 @@ def test_episodes_interrupt_the_activity_and_repeat_from_a_list(tmp_path, occasi
 @pytest.mark.parametrize(("occasion", "repeats"), [("repair", 5), ("recovery", 0)])
 def test_a_crash_is_repeated_if_only_some_crashes_need_a_repair(tmp_path, occasion, repeats):
     outcome = run(tmp_path, occasion, "atomic", faults=["kill"], fault_rounds=10)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     plans = [event.plan for event in read_ledger(outcome.run.ledger)]
     assert sum("matching" in plan for plan in plans) == repeats
 
@@ -84,7 +84,7 @@ def test_a_worker_is_stopped_in_the_middle_of_a_job(tmp_path):
     fields = {**TEST, "system": str(Path(__file__).with_name("working.py")), "fault_rounds": 3}
     del fields["workload"]
     outcome = played(resolve(fields | {"faults": {"kill": {"targets": ["worker"]}}}), tmp_path)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     plans = [event.plan for event in read_ledger(outcome.run.ledger)]
     assert any(plan.get("during") == "job" and "at" not in plan for plan in plans)
 
@@ -99,7 +99,7 @@ def test_a_crash_can_meet_the_first_file_operations_of_a_start(tmp_path, native)
     outcome = run(tmp_path, "recovery", "in-place", fault_plan=faults, time_limit=3, native=native)
     places = [event.at.get("place") for event in read_ledger(outcome.run.ledger) if event.at]
     assert places == ["before write log, after truncate log"]
-    assert outcome.results["verdict"] == "invalid"
+    assert outcome.results.verdict == "invalid"
 
 
 @pytest.mark.parametrize(("habit", "verdict"), [("greets-once", "invalid"), ("greets", "valid")])
@@ -107,7 +107,7 @@ def test_the_second_seed_of_a_hunt_lets_a_request_of_a_start_fail(tmp_path, habi
     system = str(Path(__file__).with_name("relay.py"))
     given = {"env": "sim", "system": system, "system_options": {"habit": habit}}
     outcome = played(vary(resolve(given), 2, given), tmp_path)
-    assert outcome.results["verdict"] == verdict
+    assert outcome.results.verdict == verdict
     ledger = read_ledger(outcome.run.ledger)
     assert "reset" in {each.kind for each in ledger if each.plan.get("during") == "recovery"}
 
@@ -129,6 +129,6 @@ def test_each_activity_meets_each_second_fault_in_the_early_seeds(system, first,
 def test_one_passing_of_time_crashes_an_hourly_job_at_several_places(tmp_path, style, verdict):
     faults = {"age": {"steps_max": 1500}, "kill": {}}
     outcome = run(tmp_path, "timer", style, faults=faults, fault_rounds=2)
-    assert outcome.results["verdict"] == verdict
+    assert outcome.results.verdict == verdict
     crashes = sum(each.plan.get("during") == "timer" for each in read_ledger(outcome.run.ledger))
     assert verdict == "invalid" or crashes == 8

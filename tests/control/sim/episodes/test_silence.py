@@ -62,7 +62,7 @@ say(json.dumps(found))
 )
 def test_a_service_must_not_wait_until_tcp_gives_up(tmp_path, habit, verdict):
     fields = {"faults": ["silence"], "system_options": {"habit": habit}, "fault_rounds": 1}
-    results = played(resolve(RELAY | fields), tmp_path).results
+    results = played(resolve(RELAY | fields), tmp_path).results.as_dict()
     assert results["verdict"] == verdict
     assert verdict == "valid" or results["checkers"]["liveness"]["verdict"] == "invalid"
 
@@ -89,6 +89,6 @@ def test_the_simulated_raftkv_refuses_it_by_name():
 )
 def test_an_optional_fault_needs_no_effect_if_another_has_one(tmp_path, others, options, verdict):
     fields = {"faults": {"silence": options, **others}, "system_options": {"habit": "closes"}}
-    results = played(resolve(RELAY | fields | {"seed": 2}), tmp_path).results
+    results = played(resolve(RELAY | fields | {"seed": 2}), tmp_path).results.as_dict()
     assert results["checkers"]["coverage"]["data"]["kinds"]["silence"]["bit"] == 0
     assert results["verdict"] == verdict

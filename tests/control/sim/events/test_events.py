@@ -59,7 +59,7 @@ def test_a_fault_at_its_event_loses_a_write(
     mode: str, kind: str, options: dict[str, Any], place: str, native: bool, tmp_path: Path
 ) -> None:
     outcome = played(spec_of(mode, {kind: options}, native=native), tmp_path)
-    checkers = outcome.results["checkers"]
+    checkers = outcome.results.as_dict()["checkers"]
     assert checkers["linearizable"]["verdict"] == "invalid"
     first = events_of(outcome)[0]
     assert (first["event"], first["node"]) == (options["at"][0], "n1")
@@ -78,8 +78,8 @@ def test_a_stalled_thread_lets_another_save_half_a_change(
 ) -> None:
     faults = {"kill": {"at": ["stall"], "matching": place}}
     outcome = played(spec_of("counts-without-lock", faults, native=native), tmp_path)
-    assert outcome.results["verdict"] == "invalid"
-    assert "half a write" in str(outcome.results["checkers"]["logs"])
+    assert outcome.results.verdict == "invalid"
+    assert "half a write" in str(outcome.results.as_dict()["checkers"]["logs"])
     assert place in events_of(outcome)[0]["place"]
 
 
@@ -91,8 +91,8 @@ def test_a_correct_store_survives_the_mix_and_its_list_of_faults_is_the_same_run
         "right", ["kill", "power"], native=native, time_limit=4, faults_at_once=1, fault_quiet=0.4
     )
     outcome = played(spec, tmp_path)
-    assert outcome.results["verdict"] == "valid"
-    assert "flushes" not in outcome.results["checkers"]
+    assert outcome.results.verdict == "valid"
+    assert "flushes" not in outcome.results.as_dict()["checkers"]
     assert {at["event"] for at in events_of(outcome) if "place" in at} >= {"file", "ack"}
     again = played(explicit(outcome.run), tmp_path)
     assert events_of(again) == events_of(outcome)
@@ -111,7 +111,7 @@ def test_setting_a_size_is_an_event_and_is_never_torn(native: bool, tmp_path: Pa
         for turn, each in enumerate(options)
     ]
     outcome = played(spec_of("extends", [], fault_plan=plan, native=native, time_limit=2), tmp_path)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     assert ["place" in at for at in events_of(outcome)] == [True] * len(places)
 
 
@@ -130,7 +130,7 @@ def test_a_power_failure_waits_for_a_flush_that_it_can_tear(native: bool, tmp_pa
     many_keys = {"threads_per_key": 1, "ops_per_key": 2}
     spec = spec_of("right", [], fault_plan=plan, workload_options=many_keys, native=native)
     outcome = played(msgspec.structs.replace(spec, rate=300), tmp_path)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     assert events_of(outcome)[0]["place"].startswith("before flush state.new across sectors")
     (evidence,) = [each for each in read_ledger(outcome.run.ledger) if each.bit]
     assert evidence.observed["n1"]["torn_files"] == 1
@@ -153,13 +153,13 @@ def test_an_event_that_never_came_was_not_tested(
     options = {"at": ["unflushed"], "within_s": 0.1, "optional": optional}
     plan = [{"at_s": 0.3, "hold_s": 0.2, "kind": "power", "options": options}]
     outcome = played(spec_of("right", [], fault_plan=plan), tmp_path)
-    assert outcome.results["verdict"] == verdict
+    assert outcome.results.verdict == verdict
     assert events_of(outcome) == [{"event": "unflushed", "waited_s": 0.1}]
     assert "lost power after the wait for the event" in outcome.run.history.read_text()
 
 
 def test_the_hint_needs_no_fault_and_is_no_verdict(tmp_path: Path) -> None:
-    results = played(spec_of("flush-last", []), tmp_path).results
+    results = played(spec_of("flush-last", []), tmp_path).results.as_dict()
     assert results["verdict"] == "valid"
     said = "n1 nearly always answered clients while writes to state.new were unflushed"
     assert results["checkers"]["flushes"]["summary"] == said
@@ -183,7 +183,7 @@ def test_raftkv_is_killed_at_an_acknowledgement_and_at_a_line(tmp_path: Path) ->
     ]
     fields = {"env": "sim", "nodes": 3, "seed": 1, "rate": 50, "time_limit": 3, "fault_plan": plan}
     outcome = played(resolve(fields), tmp_path)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     ack, line = events_of(outcome)
     assert ack["place"] in ("write", "cas")
     assert "leader" in line["place"]
@@ -258,7 +258,7 @@ def test_a_real_disk_knows_the_flushes_that_can_be_torn(tmp_path: Path) -> None:
 def test_network_and_clock_faults_wait_for_an_event_if_asked(kind, tmp_path):
     fields = {"env": "sim", "nodes": 3, "seed": 1, "time_limit": 3, "fault_interval": 0.4}
     outcome = played(resolve(fields | {"faults": {kind: {"at": ["ack"]}}}), tmp_path / "first")
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     assert events_of(outcome)[0]["place"] in ("write", "cas", "delete")
     again = played(explicit(outcome.run), tmp_path / "listed")
     assert events_of(again)[0] == events_of(outcome)[0]

@@ -82,9 +82,9 @@ def test_a_fault_at_one_exchange_shows_a_bug_and_spares_the_correct_twin(
     bug, faults, place, tmp_path
 ):
     outcome = played(spec_of(faults, bug), tmp_path)
-    assert outcome.results["verdict"] == "invalid"
+    assert outcome.results.verdict == "invalid"
     assert events_of(outcome)[0]["place"] == place
-    assert played(spec_of(faults), tmp_path).results["verdict"] == "valid"
+    assert played(spec_of(faults), tmp_path).results.verdict == "valid"
 
 
 @simulated
@@ -94,13 +94,13 @@ def test_one_failed_write_is_followed_by_a_kill_that_shows_the_loss(native, tmp_
     faults["disk"]["hold_s"] = 0.05
     sizes = {"fault_rounds": 4, "native": native}
     outcome = played(spec_of(faults, "ignores-errors", **sizes), tmp_path)
-    assert outcome.results["verdict"] == "invalid"
+    assert outcome.results.verdict == "invalid"
     ledger = [*read_ledger(outcome.run.ledger)]
     repair = next(event for event in ledger if event.kind == "disk" and event.bit)
     assert repair.observed["store"]["failed"] == 1
     following = next(event for event in ledger if event.id == repair.id + 1)
     assert (following.kind, following.targets) == ("kill", ("store",))
-    assert played(spec_of(faults, **sizes), tmp_path).results["verdict"] == "valid"
+    assert played(spec_of(faults, **sizes), tmp_path).results.verdict == "valid"
 
 
 @simulated
@@ -109,7 +109,7 @@ def test_the_rest_of_a_node_runs_while_one_thread_is_stalled(native, tmp_path):
     def reads_during(**more):
         faults = aimed("pause", "store", "file", "write log", **more)
         outcome = played(spec_of(faults, rate=40, concurrency=40, native=native), tmp_path)
-        assert outcome.results["verdict"] == "valid"
+        assert outcome.results.verdict == "valid"
         at = {event.stage: event.time for event in read_ledger(outcome.run.ledger)}
         span = range(at[FaultStage.APPLIED] + 10**7, at[FaultStage.UNDONE])
         ended = [each for each in outcome.run.read_history().operations if each.is_ok]
@@ -135,7 +135,7 @@ def test_a_list_of_faults_meets_the_same_exchanges(tmp_path):
 @simulated
 def test_kills_go_to_every_role_and_wait_until_the_worker_works(tmp_path):
     outcome = played(spec_of(["kill"], fault_rounds=9), tmp_path)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     ledger = [*read_ledger(outcome.run.ledger)]
     planned = [event for event in ledger if event.stage is FaultStage.PLANNED]
     roles = Counter(role for event in planned for role in {*map(role_of, event.targets)})
@@ -162,7 +162,7 @@ def test_a_fault_waits_only_for_the_events_that_its_role_has(role, own, foreign,
 def test_many_clients_keep_asking_during_a_stall_and_a_dead_service_is_given_up_soon(tmp_path):
     faults = {"pause": {"targets": ["store"], "hold_s": 8, "at": ["time"]}}
     outcome = played(spec_of(faults, "leaks-slots", concurrency=40, time_limit=300), tmp_path)
-    assert outcome.results["checkers"]["liveness"]["verdict"] == "invalid"
+    assert outcome.results.checkers["liveness"].verdict == "invalid"
     at = {event.stage: event.time for event in read_ledger(outcome.run.ledger)}
     began = [each.invoke.time for each in outcome.run.read_history().operations]
     assert sum(at[FaultStage.APPLIED] < time < at[FaultStage.UNDONE] for time in began) > 50
@@ -175,7 +175,7 @@ def test_many_clients_keep_asking_during_a_stall_and_a_dead_service_is_given_up_
 @pytest.mark.parametrize(("bug", "verdict"), [("none", "valid"), ("gives-up", "invalid")])
 def test_after_a_long_outage_a_worker_may_back_off_but_not_give_up(bug, verdict, tmp_path):
     faults = {"kill": {"targets": ["store"], "hold_s": 210}}
-    assert played(spec_of(faults, bug, time_limit=630), tmp_path).results["verdict"] == verdict
+    assert played(spec_of(faults, bug, time_limit=630), tmp_path).results.verdict == verdict
 
 
 @pytest.mark.integration(needs="native")

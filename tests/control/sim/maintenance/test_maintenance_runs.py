@@ -51,7 +51,7 @@ def spec_of(mode: str, kind: str, options: dict[str, Any] | None = None, **more:
 )
 def test_a_bug_in_the_compaction_is_found(mode, kind, more, tmp_path):
     outcome = played(spec_of(mode, kind, **more), tmp_path)
-    assert outcome.results["checkers"]["linearizable"]["verdict"] == "invalid"
+    assert outcome.results.checkers["linearizable"].verdict == "invalid"
 
 
 @pytest.mark.parametrize(
@@ -64,7 +64,7 @@ def test_a_bug_in_the_compaction_is_found(mode, kind, more, tmp_path):
 )
 def test_a_correct_store_survives_and_its_lists_are_the_same_run(kind, more, tmp_path):
     outcome = played(spec_of("right", kind, {"within_writes": 70}, **more), tmp_path)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     first, *others = events_of(outcome)
     assert {"write log", "flush log"} <= {*first["routine"]}
     assert len({first["place"], *(each.get("place") for each in others)}) > 1
@@ -89,9 +89,9 @@ def test_without_maintenance_the_run_ends_after_its_writes_and_is_unknown(tmp_pa
     assert [at["maintenance"] for at in events_of(outcome)] == [{}]
     assert (
         "no kill fault was triggered by the event maintenance"
-        in outcome.results["checkers"]["coverage"]["summary"]
+        in outcome.results.checkers["coverage"].summary
     )
-    assert outcome.results["verdict"] == "unknown"
+    assert outcome.results.verdict == "unknown"
 
 
 @pytest.mark.integration(needs="simulator")
@@ -139,11 +139,11 @@ def test_a_slow_compaction_gets_time_to_finish_between_the_crashes(flaw, verdict
     fields = {"system": LSM, "system_options": {"flaw": flaw} if flaw else {}, "time_limit": 120}
     outcome = played(spec_of("right", "kill", {"within_writes": 500}, **fields), tmp_path)
     assert sum("compacted" in line for line in outcome.run.node_logs()["n1"]) > 1
-    assert outcome.results["verdict"] == verdict
+    assert outcome.results.verdict == verdict
 
 
 def test_a_disk_error_takes_effect_even_if_no_maintenance_comes(tmp_path):
     options = {"modes": ["error"], "operations": ["write"], "optional": True, "within_writes": 20}
     never = {"mode": "right", "limit": 10**6}
     spec = spec_of("right", "disk", options, system_options=never, rate=50)
-    assert played(spec, tmp_path).results["checkers"]["coverage"]["verdict"] == "valid"
+    assert played(spec, tmp_path).results.checkers["coverage"].verdict == "valid"

@@ -40,7 +40,7 @@ def test_a_condition_stays_on_its_node_until_the_crash_that_follows_it(tmp_path)
     held = {**CUT, "pivot": "recovered", "under": [SLOW]}
     listed = [*[held] * 3, {**CUT, "pivot": "recovered", "restart": "lose"}, {"restart": "kill"}]
     outcome = played(spec_of(listed), tmp_path)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     (disk,), (power,) = planned(outcome, "disk"), planned(outcome, "power")
     assert disk.targets == power.targets
     assert {"disk+partition", "disk+power"} <= {*covered(outcome).pairs}
@@ -50,7 +50,7 @@ def test_a_condition_stays_on_its_node_until_the_crash_that_follows_it(tmp_path)
 def test_a_condition_under_which_nobody_serves_is_lifted_and_does_not_return(tmp_path):
     failing = {**CUT, "under": [{"kind": "disk", "options": {"modes": ["readonly"]}}]}
     outcome = played(spec_of([failing] * 3), tmp_path)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     assert (len(moves_in(outcome.run)), len(planned(outcome, "disk"))) == (3, 1)
 
 
@@ -66,7 +66,7 @@ def test_the_leader_is_known_although_followers_forward_the_writes(seed, tmp_pat
 def test_removed_nodes_side_with_the_minority_and_a_majority_of_the_others_serves(tmp_path):
     listed = [{"under": [REMOVAL]}, {**CUT, "under": [REMOVAL], "writes": 3}]
     outcome = played(spec_of(listed, nodes=5, concurrency=10), tmp_path)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     (removal,), (partition,) = planned(outcome, "membership"), planned(outcome, "partition")
     assert len(removal.targets) == 2
     (side,) = {tuple(partition.plan["grudge"][node]) for node in removal.targets}
@@ -79,9 +79,9 @@ def test_removed_nodes_side_with_the_minority_and_a_majority_of_the_others_serve
 def test_a_killed_node_is_back_before_the_next_move_only_if_the_cluster_settles(settle, tmp_path):
     away = {"away": ["kill"], "pivot": "leader", "swap": False}
     outcome = played(spec_of([away, {"pivot": "leader", "settle": settle}, {}]), tmp_path)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     (node,) = planned(outcome, "kill")[0].targets
-    zero = datetime.fromisoformat(outcome.results["started_at"])
+    zero = datetime.fromisoformat(outcome.results.as_dict()["started_at"])
     *_, rejoined = raftkv_roles({node: outcome.run.node_logs()[node]}, zero)
     assert (rejoined.time < main_operations(outcome)[-1].invoke.time) == settle
 
@@ -94,14 +94,14 @@ def test_an_episode_shows_the_bug_that_it_is_meant_for(bug, kind, episode, tmp_p
     dice = Dice([*ALL_FOUR, kind], random.Random(1), has_minority=True, has_files=False)
     draw = getattr(ConditionEpisodes(dice, [kind], ()), episode)
     spec = spec_of([move.given for _ in range(12) for move in draw()], no_invariants=True)
-    assert played(spec, tmp_path).results["verdict"] == "valid"
-    assert played(replace(spec, bug=bug), tmp_path).results["verdict"] == "invalid"
+    assert played(spec, tmp_path).results.verdict == "valid"
+    assert played(replace(spec, bug=bug), tmp_path).results.verdict == "invalid"
 
 
 @pytest.mark.parametrize(("cut", "droppers"), [("complete", 3), ("one-way", 2), ("bridge", 2)])
 def test_the_shapes_of_a_cut(cut, droppers, tmp_path):
     outcome = played(spec_of([{**CUT, "cut": cut, "write_away": True}]), tmp_path)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     grudge = planned(outcome, "partition")[0].plan["grudge"]
     assert len(grudge) == droppers
     is_mutual = all(node in grudge.get(peer, ()) for node in grudge for peer in grudge[node])
@@ -121,7 +121,7 @@ def test_a_crash_interrupts_an_activity_of_a_store_that_tells_labrys_nothing(act
     # Only some of these moves meet their place, which would leave a regression test inconclusive.
     played_moves = [*[CUT] * 8, *listed[activity], {"writes": 4}]
     outcome = played(spec_of(played_moves, system=RAFT, regression=False), tmp_path)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     assert [*covered(outcome).activities] == [activity]
 
 
@@ -138,7 +138,7 @@ def test_a_crash_interrupts_an_activity_of_a_store_that_tells_labrys_nothing(act
 )
 def test_a_correct_store_passes_under_conditions_and_its_moves_repeat(others, tmp_path):
     first = played(spec := spec_of(40, faults=[*ALL_FOUR, *others], time_limit=600), tmp_path)
-    assert first.results["verdict"] == "valid"
+    assert first.results.verdict == "valid"
     assert len(moves_in(first.run)) >= 40
     listed = played(replace(spec, moves=[each.move for each in moves_in(first.run)]), tmp_path)
     assert main_operations(listed) == main_operations(first)
@@ -148,11 +148,11 @@ def test_conditions_can_be_repeated_at_fixed_times(tmp_path):
     change = {"under": [SLOW, REMOVAL], "until_heard": 1}
     listed = [{"under": [{"kind": "leadership"}]}, change, {**CUT, "cut": "one-way"}]
     again = played(as_recorded(played(spec_of(listed), tmp_path).run, "sim"), tmp_path)
-    kinds = again.results["checkers"]["coverage"]["data"]["kinds"]
+    kinds = again.results.checkers["coverage"].data["kinds"]
     assert {kind: counts["applied"] for kind, counts in kinds.items()} == dict.fromkeys(
         ["leadership", "disk", "membership", "partition"], 1
     )
-    assert again.results["verdict"] != "error"
+    assert again.results.verdict != "error"
 
 
 def test_shrinking_keeps_only_the_condition_that_the_bug_needs(tmp_path):
@@ -160,12 +160,12 @@ def test_shrinking_keeps_only_the_condition_that_the_bug_needs(tmp_path):
     held = {**CUT, "pivot": "leader", "under": [slow, {"kind": "clock"}]}
     listed = [held, {**CUT, "pivot": "recovered", "restart": "lose", "read_last": True}]
     found = played(spec_of(listed, bug="own-copy-at-once", no_invariants=True), tmp_path)
-    assert found.results["verdict"] == "invalid"
+    assert found.results.verdict == "invalid"
     words = ("--runs-dir", str(tmp_path), "--tries", "1", "--jobs", "1", "--time", "600", "--json")
     shrunk = json.loads(labrys("shrink", str(found.run.path), *words).stdout)
     fields = read_spec(Path(shrunk["spec"]))
     spec = resolve(fields)
     assert "clock" not in spec.fault_kinds
     assert len(spec.moves) <= 2
-    assert played(spec, tmp_path).results["verdict"] == "invalid"
-    assert played(resolve(fields | {"bug": None}), tmp_path).results["verdict"] == "valid"
+    assert played(spec, tmp_path).results.verdict == "invalid"
+    assert played(resolve(fields | {"bug": None}), tmp_path).results.verdict == "valid"

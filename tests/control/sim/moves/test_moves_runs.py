@@ -54,7 +54,7 @@ def main_operations(outcome):
 )
 def test_every_workload_plays_moves(workload, tmp_path):
     outcome = played(spec_of(24, workload=workload, faults=ALL_FOUR), tmp_path)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     assert len(moves_in(outcome.run)) == 24
 
 
@@ -83,7 +83,7 @@ def test_two_majorities_in_a_row_share_one_node(tmp_path):
 def test_the_moves_as_played_are_the_same_run(tmp_path):
     spec = spec_of(20, system=RAFT, faults=ALL_FOUR, seed=6)
     first = played(spec, tmp_path)
-    assert first.results["verdict"] == "valid"
+    assert first.results.verdict == "valid"
     assert {"file", "step"} <= {at["event"] for at in events_of(first)}
     assert difference_between(first.run, played(spec, tmp_path).run) is None
     listed = played(replace(spec, moves=[each.move for each in moves_in(first.run)]), tmp_path)
@@ -93,8 +93,8 @@ def test_the_moves_as_played_are_the_same_run(tmp_path):
 def test_the_faults_of_moves_can_be_repeated_at_fixed_times(tmp_path):
     run = played(spec_of([CUT, {**CUT, "restart": "kill"}]), tmp_path).run
     again = played(as_recorded(run, "sim"), tmp_path)
-    assert again.results["verdict"] == "valid"
-    assert again.results["checkers"]["coverage"]["data"]["kinds"]["partition"]["applied"] == 2
+    assert again.results.verdict == "valid"
+    assert again.results.checkers["coverage"].data["kinds"]["partition"]["applied"] == 2
 
 
 def test_a_leader_is_cut_off_before_its_peers_hear_that_it_was_elected(tmp_path):
@@ -112,7 +112,7 @@ def test_a_leader_is_cut_off_before_its_peers_hear_that_it_was_elected(tmp_path)
 def test_what_the_pivot_loses_the_clients_lose(flaw, verdict, tmp_path):
     options = {"flaw": flaw} if flaw else {}
     spec = spec_of([CUT, {**CUT, "restart": "lose"}], system=RAFT, system_options=options)
-    assert played(spec, tmp_path).results["verdict"] == verdict
+    assert played(spec, tmp_path).results.verdict == verdict
 
 
 @pytest.mark.parametrize(("mode", "verdict"), [("in-place", "invalid"), ("right", "valid")])
@@ -120,14 +120,14 @@ def test_a_single_server_with_a_promise_is_crashed_at_its_files(mode, verdict, t
     options = {"mode": mode, "limit": 5}
     fields = {"system": JOURNAL, "system_options": options, "workload": "cells", "nodes": 1}
     outcome = played(spec_of(48, faults=["kill"], **fields), tmp_path)
-    assert outcome.results["verdict"] == verdict
+    assert outcome.results.verdict == verdict
 
 
 @pytest.mark.parametrize(("mode", "verdict"), [("flush-last", "invalid"), ("right", "valid")])
 def test_a_crash_follows_an_answer_that_came_before_its_flush(mode, verdict, tmp_path):
     fields = {"system": NOTES, "system_options": {"mode": mode}, "workload": "read-write"}
     spec = spec_of([{"until_file": "unflushed", "crash": "lose"}], nodes=1, concurrency=1, **fields)
-    assert played(spec, tmp_path).results["verdict"] == verdict
+    assert played(spec, tmp_path).results.verdict == verdict
 
 
 def test_clients_that_wait_for_the_election_are_not_refused(tmp_path):
@@ -151,7 +151,7 @@ def test_a_paused_leader_finds_a_read_when_it_wakes_up(flaw, verdict, tmp_path):
     fields = {"system": RAFT, "system_options": {"flaw": flaw} if flaw else {}}
     listed = [{"away": ["partition", "pause"], "read_last": True}, {"swap": False, **CUT}]
     spec = spec_of(listed, workload_options={"threads_per_key": 9}, **fields)
-    assert played(spec, tmp_path).results["verdict"] == verdict
+    assert played(spec, tmp_path).results.verdict == verdict
 
 
 @pytest.mark.parametrize("kind", ["membership", "corrupt"])
@@ -161,7 +161,7 @@ def test_moves_continue_after_a_fault_that_leaves_a_node_unable_to_vote(kind, tm
     listed = [CUT] * 3 + [move for each in weakened for move in (each, CUT, CUT)]
     outcome = played(spec_of(listed, faults=faults), tmp_path)
     assert len(moves_in(outcome.run)) == len(listed)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     assert any(event.kind == kind and event.bit for event in read_ledger(outcome.run.ledger))
 
 
@@ -175,7 +175,7 @@ def test_no_majority_has_to_serve_after_a_node_was_replaced(tmp_path):
     options = {"ops_per_key": 60, "threads_per_key": 9, "sessions": True}
     outcome = played(spec_of(listed, workload_options=options, **fields), tmp_path)
     assert len(moves_in(outcome.run)) == 4
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
 
 
 def test_a_majority_that_stalls_is_healed_and_the_moves_go_on(tmp_path, monkeypatch):
@@ -188,7 +188,7 @@ def test_a_majority_that_stalls_is_healed_and_the_moves_go_on(tmp_path, monkeypa
     same = {**CUT, "swap": False}
     outcome = played(spec_of([same, same, same | {"writes": 7}, same]), tmp_path)
     assert len(moves_in(outcome.run)) == 4
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
 
 
 def test_a_move_can_flip_bits(tmp_path):
@@ -200,7 +200,7 @@ def test_a_move_can_flip_bits(tmp_path):
 def test_a_regression_test_that_could_not_play_all_moves_is_unknown(tmp_path):
     outcome = played(spec_of([CUT] * 9, time_limit=0.5), tmp_path)
     assert len(moves_in(outcome.run)) < 9
-    assert outcome.results["verdict"] == "unknown"
+    assert outcome.results.verdict == "unknown"
 
 
 @pytest.mark.parametrize("delay_s", [0, 0.3])
@@ -219,7 +219,7 @@ def test_a_client_without_a_timeout_is_given_up(tmp_path):
     outcome = played(spec_of([{"writes": 5}], nodes=1, **fields), tmp_path)
     errors = [each.completion.error[0] for each in main_operations(outcome) if not each.is_ok]
     assert errors == ["deadline"]
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
 
 
 def test_a_finding_shrinks_to_a_few_moves_that_pass_once_it_is_fixed(tmp_path):
@@ -233,11 +233,11 @@ def test_a_finding_shrinks_to_a_few_moves_that_pass_once_it_is_fixed(tmp_path):
     assert re.search(r"move 1, while n\d leads in term \d", "\n".join(shrunk["story"]))
     assert "move 1" in Path(shrunk["diagram"]).read_text()
     fields = read_spec(Path(shrunk["spec"]))
-    assert played(resolve(fields), tmp_path).results["verdict"] == "invalid"
-    assert played(resolve(fields | {"bug": None}), tmp_path).results["verdict"] == "valid"
+    assert played(resolve(fields), tmp_path).results.verdict == "invalid"
+    assert played(resolve(fields | {"bug": None}), tmp_path).results.verdict == "valid"
 
 
 def test_drawn_moves_get_extra_moves_until_every_fault_has_taken_effect(tmp_path):
     outcome = played(spec_of(1, faults=[*ALL_FOUR, "delay", "clock"]), tmp_path)
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     assert len(moves_in(outcome.run)) > 1

@@ -104,14 +104,14 @@ def test_a_run_is_the_same_with_a_cold_and_a_warm_cache(run, tmp_path, monkeypat
 
 def test_a_run_repeats_and_a_replay_names_what_differs(spec_of, run):
     first = run(spec_of({"fault_plan": [KILL], "cores": 3}))
-    assert first.results["verdict"] == "valid"
+    assert first.results.verdict == "valid"
     assert sum(line.endswith(" cores: 3") for line in first.run.node_logs()["n1"]) == 2
     lives = read_digests(first.run.path)
     assert [(one.node, one.life, bool(one.marks)) for one in lives] == [
         ("n1", 1, True),
         ("n1", 2, True),
     ]
-    versions = first.results["versions"]
+    versions = first.results.versions
     assert {"native kernel", "CPU features", "/dev/shm/n1/registers"} <= versions.keys()
     assert any("libc.so" in name for name in versions)
     again = recorded_for(first.run, None)
@@ -134,7 +134,7 @@ def test_a_run_repeats_and_a_replay_names_what_differs(spec_of, run):
 def test_a_crash_is_the_programs_unless_it_follows_an_unknown_call(
     spec_of, run, flaw, verdict, words
 ):
-    results = run(spec_of(flaw=flaw)).results
+    results = run(spec_of(flaw=flaw)).results.as_dict()
     assert results["verdict"] == verdict
     assert words in json.dumps(results["checkers"])
     assert ("simulation" in results["checkers"]) == ("unknown" in flaw)
@@ -153,18 +153,18 @@ def test_a_crash_is_the_programs_unless_it_follows_an_unknown_call(
     ],
 )
 def test_start_commands_are_taken_as_on_real_nodes(spec_of, run, start, error):
-    results = run(spec_of(start=start)).results
+    results = run(spec_of(start=start)).results.as_dict()
     assert results["errors"] == ([f"set-up: {error}"] if error else [])
 
 
 def test_a_program_on_the_users_path_is_found_in_a_script(spec_of, run, binary, monkeypatch):
     monkeypatch.setenv("PATH", str(binary.parent), prepend=":")
-    assert run(spec_of(start="sh -c 'exec registers none'")).results["verdict"] == "valid"
+    assert run(spec_of(start="sh -c 'exec registers none'")).results.verdict == "valid"
 
 
 def test_a_machine_without_the_kernel_gets_one_error(spec_of, run, monkeypatch):
     monkeypatch.setattr(requirements, "obstacle", lambda: "it needs Linux 5.11")
-    assert run(spec_of()).results["errors"] == [
+    assert run(spec_of()).results.as_dict()["errors"] == [
         "set-up: --env sim: registers needs system-call simulation, "
         "which cannot run here: it needs "
         "Linux 5.11. Test it with --env netns or docker"
@@ -198,9 +198,9 @@ def test_a_finding_that_the_seed_does_not_decide_is_not_called_repeatable(
 
 def test_clients_that_the_python_guest_refuses_move_to_the_kernel(spec_of, run):
     outcome = run(spec_of(forks=True))
-    assert outcome.results["verdict"] == "valid"
+    assert outcome.results.verdict == "valid"
     assert outcome.run.spec().native
-    assert "--native" in outcome.results["rerun"]
+    assert "--native" in outcome.results.rerun
     assert "the program starts another program" in outcome.run.log.read_text()
 
 
@@ -218,7 +218,7 @@ def test_the_fixture_has_a_cluster_of_it(fields_of, tmp_path, forks):
     finally:
         cluster.end()
     assert cluster.judge().verdict == "valid"
-    assert "native kernel" in cluster.run.read_results()["versions"]
+    assert "native kernel" in cluster.run.results_json()["versions"]
 
 
 @pytest.mark.nightly
@@ -229,7 +229,7 @@ def test_a_built_in_system_survives_a_power_failure_and_repeats(run, system):
     spec = resolve({**fields, "fault_plan": [power], "time_limit": 6, "rate": 20})
     fetch_for(spec)
     first = run(spec)
-    assert first.results["verdict"] == "valid"
+    assert first.results.verdict == "valid"
     assert compared(first.run, run(spec).run).startswith("identical")
 
 
@@ -241,7 +241,7 @@ def test_each_node_has_public_folders_of_its_own_and_cannot_change_those_of_the_
         f"mkdir /tmp/{name} /dev/shm/{name} && cd {tmp_path} && touch file && "
         "cd && exec ./registers none"
     )
-    assert run(spec_of({"nodes": 2}, start=f"sh -c '{script}'")).results["errors"] == []
+    assert run(spec_of({"nodes": 2}, start=f"sh -c '{script}'")).results.as_dict()["errors"] == []
     assert not any(path.exists() for path in (Path("/tmp", name), tmp_path / "file"))
 
 

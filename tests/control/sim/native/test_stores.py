@@ -44,6 +44,6 @@ def test_a_correct_store_is_valid_and_repeats(language, tmp_path):
         run_test(spec, tmp_path, interruption=Interruption(), say=print, draw=False)
         for _ in range(2)
     )
-    assert first.results["verdict"] == "valid"
-    assert "simulation" not in first.results["checkers"]
+    assert first.results.verdict == "valid"
+    assert "simulation" not in first.results.as_dict()["checkers"]
     assert compared(first.run, second.run).startswith("identical")

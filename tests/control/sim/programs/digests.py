@@ -44,7 +44,7 @@ def _digests(file: str, seeds: range) -> Iterator[str]:
                 say=lambda line: None,
                 draw=False,
             )
-            assert outcome.results["verdict"] != "error", outcome.results["errors"]
+            assert outcome.results.verdict != "error", outcome.results.as_dict()["errors"]
             yield digest(outcome.run)
             shutil.rmtree(outcome.run.path)
 

@@ -60,6 +60,6 @@ def test_time_passes_for_a_program_with_many_close_deadlines(tmp_path):
     test = {"env": "sim", "system": str(tmp_path / "ticking.py"), "workload": "read-write"}
     test |= {"fault_plan": [{"at_s": 0.2, "hold_s": 0.1, "kind": "age", "plan": {"hours": 0.003}}]}
     test |= {"native": True, "time_limit": 1, "rate": 40, "seed": 1}
-    results = played(resolve(test), tmp_path).results
+    results = played(resolve(test), tmp_path).results.as_dict()
     assert not results["errors"]
     assert results["checkers"]["coverage"]["data"]["kinds"]["age"]["bit"] == 1

@@ -104,7 +104,7 @@ def test_a_branch_that_does_not_end_leaves_nothing_behind(tmp_path, how):
         assert (branches.set_ups, branches.count) == (1, 0)
         eventually(lambda: not kernels(), "the end of the saved processes")
     assert [folder for folder in _folders(_COMMAND) if "set-up" in folder.name] == []
-    assert outcome.results["interrupted"] == (how != "dies")
+    assert outcome.results.interrupted == (how != "dies")
     if how == "dies":
         assert compared(played(spec, tmp_path).run, outcome.run).startswith("identical")
 
