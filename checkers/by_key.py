@@ -17,7 +17,15 @@ from labrys.checkers.proof import Fact
 from labrys.checkers.support.causes import main_cause
 from labrys.checkers.support.pace import paced
 from labrys.checkers.text import counted, json_text
-from labrys.checkers.verdict import NOTHING_TRIED, CheckResult, Finding, Verdict, combine, vacuous
+from labrys.checkers.verdict import (
+    NOTHING_TRIED,
+    CheckResult,
+    Finding,
+    Verdict,
+    combine,
+    reworded,
+    vacuous,
+)
 from labrys.checkers.wording import key_name
 
 TOLD_MAX: Final = 10
@@ -313,16 +321,13 @@ class Tally:
             return
         core = sorted(set(ops))
         window = [core[0], core[-1]] if core else [0, 0]
-        short = message.partition("\n")[0]
-        facts = {"anomaly": kind, "core": core, "window": window, "short": short, **data}
+        finding = Finding(message, tuple(core), moment=moment, kind=precisely or kind)
+        facts = {"anomaly": kind, "core": core, "window": window, "short": finding.headline, **data}
         with suppress(BudgetSpent):  # the finding stands without its proof
             if known := list(proof):
                 facts["proof"] = known
-        if core:
-            message += f"\nsee op{'s' if len(core) > 1 else ''} {', '.join(map(str, core))}"
-        self._findings.append(
-            Finding(message, ops=tuple(core), data=facts, moment=moment, kind=precisely or kind)
-        )
+        see = [f"see op{'s' if len(core) > 1 else ''} {', '.join(map(str, core))}"] if core else []
+        self._findings.append(reworded(finding, details=[*finding.details, *see], **facts))
 
     def findings(self, kinds: Iterable[str]) -> tuple[Finding, ...]:
         """Return the findings of these kinds, or all where there are none of these."""

@@ -79,7 +79,7 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     """One thing that a checker has to say, with the ops that show it."""
 
     message: str
-    """One greppable line, or several: the first says in a sentence what is wrong."""
+    """The `headline`, and below it the `details`, if there are any."""
     ops: tuple[int, ...] = ()
     """Indices into the history."""
     key: str | None = None
@@ -94,6 +94,39 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     def __post_init__(self) -> None:
         if not self.kind and isinstance(anomaly := self.data.get("anomaly"), str):
             msgspec.structs.force_setattr(self, "kind", anomaly)
+
+    @property
+    def headline(self) -> str:
+        """One greppable line that says what is wrong."""
+        return self._lines[0]
+
+    @property
+    def details(self) -> tuple[str, ...]:
+        """The lines that prove or explain it."""
+        return tuple(self._lines[1:])
+
+    @property
+    def _lines(self) -> list[str]:
+        return self.message.removesuffix("\n").split("\n")
+
+
+def reworded(
+    finding: Finding,
+    /,
+    *,
+    headline: str | None = None,
+    details: Iterable[str] | None = None,
+    **data: Any,
+) -> Finding:
+    """Return a finding with another headline or other details, and with more data."""
+    first = finding.headline if headline is None else headline
+    message = "\n".join([first, *(finding.details if details is None else details)])
+    return msgspec.structs.replace(finding, message=message, data={**finding.data, **data})
+
+
+def with_sentence(finding: Finding, sentence: str, /, **data: Any) -> Finding:
+    """Return a finding whose headline ends with one more sentence, and with the data behind it."""
+    return reworded(finding, headline=f"{finding.headline} {sentence}", **data)
 
 
 class CheckResult(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -124,7 +157,7 @@ class CheckResult(msgspec.Struct, frozen=True, omit_defaults=True):
     @property
     def reason(self) -> str:
         """Why the verdict is what it is, in a line."""
-        return reason_of(self.verdict, self.summary, [one.message for one in self.findings[:1]])
+        return reason_of(self.verdict, self.summary, self.findings)
 
 
 def conclude_verdict(checkers: Mapping[str, CheckResult], *, failed: bool) -> Verdict:
@@ -133,10 +166,10 @@ def conclude_verdict(checkers: Mapping[str, CheckResult], *, failed: bool) -> Ve
     return combine([*verdicts, Verdict.ERROR] if failed else verdicts)
 
 
-def reason_of(verdict: Verdict, summary: str, messages: Sequence[str]) -> str:
-    """Return the first sentence of the first finding if a check is invalid, else its summary."""
-    if verdict is Verdict.INVALID and messages:
-        return messages[0].partition("\n")[0]
+def reason_of(verdict: Verdict, summary: str, findings: Sequence[Finding]) -> str:
+    """Return the headline of the first finding if a check is invalid, else its summary."""
+    if verdict is Verdict.INVALID and findings:
+        return findings[0].headline
     return summary
 
 

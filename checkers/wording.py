@@ -8,13 +8,11 @@ from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime
 from typing import Any, Final
 
-import msgspec
-
 from labrys.checkers import kinds
 from labrys.checkers.history import Operation
 from labrys.checkers.op import Op
 from labrys.checkers.text import as_key, json_text
-from labrys.checkers.verdict import Finding
+from labrys.checkers.verdict import Finding, with_sentence
 
 _VALUE_CHARS_MAX: Final = 60
 _HALF_MS_NS: Final = 500_000
@@ -63,13 +61,13 @@ def date_text(time_ns: int) -> str | None:
 
 def with_op_numbers(finding: Finding) -> Finding:
     """Name the operations of a finding by number if its first line has the same time twice."""
-    head, newline, rest = finding.message.partition("\n")
+    head = finding.headline
     times = _TIME.findall(head)
     numbers = sorted({*finding.ops})
     if len({*times}) == len(times) or _OP.search(head) or not 1 < len(numbers) <= _NUMBERS_MAX:
         return finding
     told = f"The times are rounded; see ops {', '.join(map(str, numbers[:-1]))} and {numbers[-1]}."
-    return msgspec.structs.replace(finding, message=f"{head} {told}{newline}{rest}")
+    return with_sentence(finding, told)
 
 
 def client(operation: Operation) -> str:

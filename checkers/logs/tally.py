@@ -6,8 +6,6 @@ from datetime import datetime
 from signal import SIGBUS, SIGFPE, SIGINT, SIGKILL, SIGSEGV, SIGTERM
 from typing import Any, Final, NamedTuple
 
-import msgspec
-
 from labrys.checkers import kinds
 from labrys.checkers.logs.last_words import reason_of_abort
 from labrys.checkers.logs.lives import ASSERTION, MEMORY_ERROR, Life, Survived
@@ -19,7 +17,7 @@ from labrys.checkers.logs.marks import (
 )
 from labrys.checkers.logs.traces import Entry
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict, with_sentence
 from labrys.checkers.wording import shortened
 
 _ALWAYS_BUGS: Final = (SIGSEGV, SIGBUS, SIGFPE)
@@ -221,22 +219,22 @@ class Tally:
     def _summary(self, survived: Sequence[Mapping[str, Any]]) -> str:
         bad = [node for node, count in self._counts.items() if count]
         total = sum(self._counts.values())
-        summary = (
-            f"crashes or failed assertions in the logs of {', '.join(bad)}: {total}"
+        parts = (
+            [f"crashes or failed assertions in the logs of {', '.join(bad)}: {total}"]
             if total
-            else f"no crash in {counted(len(self._counts), 'log')}"
+            else []
         )
         if self._after_unknown_calls:
             nodes = ", ".join(self._after_unknown_calls)
-            crashed = f"{nodes} crashed after a system call that the simulation does not support"
-            summary = f"{summary}; {crashed}" if total else crashed
-        doubts = [f"lines may be missing in {log}: {why}" for log, why in self._gaps.items()]
-        doubts += [
+            parts.append(
+                f"{nodes} crashed after a system call that the simulation does not support"
+            )
+        parts += [f"lines may be missing in {log}: {why}" for log, why in self._gaps.items()]
+        parts += [
             f"{node} crashed while the fault {kind} may have been active"
             for node, kind in self._unconfirmed.items()
         ]
-        for doubt in doubts:
-            summary = doubt if summary.startswith("no crash") else f"{summary}; {doubt}"
+        summary = "; ".join(parts) or f"no crash in {counted(len(self._counts), 'log')}"
         if errors := sum(group["count"] for group in survived):
             summary += (
                 f", {'and' if total else 'but'} the program survived {counted(errors, 'error')}"
@@ -335,11 +333,7 @@ def _dated(finding: Finding, end: End | None, started_at: datetime | None) -> Fi
     if end is None or end.at_ms is None or started_at is None:
         return finding
     ended_ns = max(0, end.at_ms - round(started_at.timestamp() * 1000)) * 10**6
-    head, newline, rest = finding.message.partition("\n")
-    message = f"{head} It exited at {ended_ns / 1e9:.2f} s.{newline}{rest}"
-    return msgspec.structs.replace(
-        finding, message=message, data={**finding.data, "ended_ns": ended_ns}
-    )
+    return with_sentence(finding, f"It exited at {ended_ns / 1e9:.2f} s.", ended_ns=ended_ns)
 
 
 def _finding(node: str, entry: Entry, end: End | None, file: str | None = None) -> Finding:

@@ -30,7 +30,7 @@ from labrys.checkers.promises.promise import (
     with_object,
 )
 from labrys.checkers.proof import ended as fact
-from labrys.checkers.run.errors import error_code, error_message, example
+from labrys.checkers.run.errors import error_code, example, line_and_words
 from labrys.checkers.run.measure import Measure, Measuring
 from labrys.checkers.support.shelf import Shelf
 from labrys.checkers.text import counted, json_text
@@ -319,5 +319,5 @@ def _ending(operation: Operation) -> str:
         return "got no response"
     if error_code(end) != NOT_YET:
         return f"was refused with {error_code(end)}"
-    where, _, words = error_message(end).partition(": ")
+    where, words = line_and_words(end)
     return f"failed `{words.partition(chr(10))[0]}` ({where})"

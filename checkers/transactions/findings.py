@@ -12,7 +12,7 @@ from labrys.checkers.history import Operation
 from labrys.checkers.transactions.cycles import Cycle
 from labrys.checkers.transactions.dependencies import Direct, Edge, Graph, Why
 from labrys.checkers.transactions.describe import Reason, tell
-from labrys.checkers.verdict import Finding
+from labrys.checkers.verdict import Finding, reworded, with_sentence
 from labrys.checkers.wording import ended, place
 
 _TOLD_PER_KIND: Final = 3
@@ -57,14 +57,10 @@ def _direct(found: Iterable[Direct]) -> Iterable[Finding]:
 def _placed(finding: Finding, operations: Mapping[int, Operation]) -> Finding:
     """Let the first line end with the node and the time of each transaction."""
     txns = [operations[op] for op in sorted(set(finding.ops))]
-    head, newline, rest = finding.message.partition("\n")
     where = ", ".join(f"op {txn.call}{place(txn)}" for txn in txns[:_PLACED_MAX])
     more = f" and {len(txns) - _PLACED_MAX} more" if len(txns) > _PLACED_MAX else ""
-    return msgspec.structs.replace(
-        finding,
-        message=f"{head} ({where}{more}).{newline}{rest}",
-        moment=max(ended(txn).index for txn in txns),
-    )
+    placed = with_sentence(finding, f"({where}{more}).")
+    return msgspec.structs.replace(placed, moment=max(ended(txn).index for txn in txns))
 
 
 def _cycles(
@@ -75,9 +71,8 @@ def _cycles(
     for cycle in sorted(cycles, key=lambda one: one.name.startswith(_SPECIAL)):
         finding = _told(graph, cycle, reason, budget)
         if cycle.edges in names:
-            headline = finding.message.split("\n", 1)[0]
-            told = f"{headline}: the same cycle as {names[cycle.edges]}"
-            finding = msgspec.structs.replace(finding, message=told)
+            headline = f"{finding.headline}: the same cycle as {names[cycle.edges]}"
+            finding = reworded(finding, headline=headline, details=())
         names.setdefault(cycle.edges, cycle.name)
         yield finding
 

@@ -249,7 +249,7 @@ def _matched(failure: Failure, spec: Spec, outcome: Outcome) -> Tried:
     results = outcome.results
     if is_control(spec):  # Its stored spec cannot be read, and nothing is shrunk from it.
         same = (finding for other, finding in findings_of(results) if failure.is_shown_by(other))
-        sighting = next((Sighting(each.message, each.key, 0.0) for each in same), None)
+        sighting = next((Sighting(each.headline, each.key, 0.0) for each in same), None)
     else:
         sighting = sighting_of(failure, outcome.run, results)
     related = [

@@ -24,8 +24,7 @@ from labrys.workloads.generator.operation_plan import PlannedOperation
 class Sighting(msgspec.Struct, frozen=True):
     """A failure in a run."""
 
-    message: str
-    """The headline of the finding."""
+    headline: str
     key: str | None
     ended_s: float
     """When it happened, in seconds since the main phase began."""
@@ -61,7 +60,7 @@ def first_finding(
     ended_s = partial(shown_s, run, results, history)
     first = min(findings, key=ended_s)
     ops = tuple(sorted({*first.ops, *first.data.get("alone", ())}))
-    return first, Sighting(first.message.splitlines()[0], first.key, ended_s(first), ops)
+    return first, Sighting(first.headline, first.key, ended_s(first), ops)
 
 
 def sighting_of(failure: Failure, run: RunDirectory, results: Results) -> Sighting | None:

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import takewhile
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.base.fingerprint import fingerprint
@@ -37,11 +37,6 @@ def versions() -> dict[str, str]:
         "C library": " ".join(platform.libc_ver()),
         **{name: packages[name] for name in sorted(packages, key=str.lower)},
     }
-
-
-def changes(before: Mapping[str, Any], after: Mapping[str, Any]) -> str:
-    """Say what differs between the `versions` in the results of two runs."""
-    return _in_words(before.get("versions"), _of_versions(before, after))
 
 
 def why(before: RunDirectory, after: RunDirectory) -> str:

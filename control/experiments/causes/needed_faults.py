@@ -7,6 +7,7 @@ from typing import Final
 
 import msgspec
 
+from labrys.checkers.verdict import reworded
 from labrys.control.base.interruption import Interruption
 from labrys.control.base.secrets.masking import masked
 from labrys.control.base.temporary import temporary_folder
@@ -214,10 +215,8 @@ def _amend(
     proof = {"needs": msgspec.to_builtins(needs), "needs_in_words": sentence}
     if label and can_be_narrowed(run.spec(), failure.name):
         proof[LABEL] = label
-    head, newline, rest = finding.message.partition("\n")
-    head = head.removesuffix(finding.data.get("faults", "")).rstrip()
-    message, data = f"{head} {sentence}{newline}{rest}", {**finding.data, **proof}
-    explained = msgspec.structs.replace(finding, message=message, data=data)
+    what = finding.headline.removesuffix(finding.data.get("faults", "")).rstrip()
+    explained = reworded(finding, headline=f"{what} {sentence}", **proof)
     run.write_results(results.with_findings(lambda one: explained if one == finding else one))
     if run.report.exists():
         with suppress(Exception):  # an error in the report never changes a verdict

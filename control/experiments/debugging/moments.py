@@ -69,7 +69,7 @@ class Moments:
         return at_ns
 
     def _violation(self, finding: Finding) -> Violation:
-        sentence, ops = finding.message.partition("\n")[0], self._history.ops
+        sentence, ops = finding.headline, self._history.ops
         named = {*finding.ops, finding.moment}
         shown = [
             op

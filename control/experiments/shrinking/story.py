@@ -77,7 +77,7 @@ def story(run: RunDirectory, results: Results, sighting: Sighting) -> list[str]:
     lines += _faults(history, read_losses(run.ledger), leaders)
     lines += [*after, *_operations(operations, sighting.ops, promise)]
     # Its times are counted from the start of the run.
-    message = _AT.sub("", sighting.message)
+    message = _AT.sub("", sighting.headline)
     if promise is None and len(message) > MESSAGE_MAX:
         message = f"{message[: MESSAGE_MAX - 1]}…"
     failed_s = main_s + sighting.ended_s

@@ -7,8 +7,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from labrys.checkers.fault import FaultStage
+from labrys.control.errors import UsageError
 from labrys.control.hunt.search.first_run import FIRST_RUN
-from labrys.control.nemesis.ledger import GATES
+from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.store.run_directory import RunDirectory
 
 _PHASES: Final = {
@@ -20,7 +22,6 @@ _PHASES: Final = {
 }
 """By the beginning of a line in the run's log."""
 _STEP: Final = re.compile(rf"^ *[\d.]+  ({'|'.join(_PHASES)})", re.MULTILINE)
-_APPLIED: Final = re.compile(r'"stage":"applied","time":\d+,"kind":"([^"]+)"')
 
 
 def of_first(runs: Mapping[int, Path]) -> dict[int, str]:
@@ -33,10 +34,9 @@ def in_words(seed: int, path: Path) -> str:
     run = RunDirectory(path)
     steps: list[str] = []
     kinds: Counter[str] = Counter()
-    with suppress(OSError):  # It has just begun, or just ended.
+    with suppress(OSError, UsageError):  # It has just begun, or just ended.
         steps = _STEP.findall(run.log.read_text(errors="replace"))
-        kinds.update(_APPLIED.findall(run.ledger.read_text(errors="replace")))
-    del kinds[GATES]
+        kinds.update(one.kind for one in read_ledger(run.ledger) if one.stage is FaultStage.APPLIED)
     phase = _PHASES[steps[-1]] if steps else "set-up"
     if seed == FIRST_RUN:
         return f"first run: {'operations' if phase == 'faults' else phase}"

@@ -210,4 +210,4 @@ def _hints(*checks: CheckResult) -> list[str]:
 
 
 def _headline(finding: Finding) -> str:
-    return one_line(finding.message.partition("\n")[0])
+    return one_line(finding.headline)

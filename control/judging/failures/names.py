@@ -96,7 +96,7 @@ def named_failures(results: Results) -> list[Named]:
         Named(
             failure.name,
             finding.kind or failure.checker,
-            one_line(finding.message.partition("\n")[0]),
+            one_line(finding.headline),
             str(finding.data.get(LABEL, "")),
             results.name or "",
             tuple(faults),

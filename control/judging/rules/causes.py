@@ -20,7 +20,7 @@ from labrys.checkers.run.power import power_hint
 from labrys.checkers.run.stats import Stats
 from labrys.checkers.support.final_phases import FINAL_WRITES, REREADS
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import HINTS, NOTHING_SUCCEEDED, Finding, Verdict
+from labrys.checkers.verdict import HINTS, NOTHING_SUCCEEDED, Finding, Verdict, reworded
 from labrys.control.environments.backends import backend_of
 from labrys.control.judging.rules.facts import Facts, Results
 from labrys.control.judging.rules.overview import Overview
@@ -77,11 +77,13 @@ def name_unproven_losses(results: Results, facts: Facts) -> Results:
 
 
 def _as_missing(finding: Finding, title: str, instead: str) -> Finding:
-    data = dict(finding.data)
-    if "short" in data:
-        data["short"] = data["short"].replace(title, instead, 1)
-    message = finding.message.replace(title, instead, 1)
-    return msgspec.structs.replace(finding, message=message, data=data, kind=kinds.MISSING)
+    short = (
+        {"short": finding.data["short"].replace(title, instead, 1)}
+        if "short" in finding.data
+        else {}
+    )
+    renamed = reworded(finding, headline=finding.headline.replace(title, instead, 1), **short)
+    return msgspec.structs.replace(renamed, kind=kinds.MISSING)
 
 
 def hint_at_failed_operations(results: Results, facts: Facts) -> Results:

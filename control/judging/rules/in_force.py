@@ -18,7 +18,7 @@ from labrys.checkers.history import FOREVER, History, Operation
 from labrys.checkers.logs.marks import LOG_TICK_NS
 from labrys.checkers.run.facts.calm import GRADUAL
 from labrys.checkers.support.fault_effects import effects_of_kind
-from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.checkers.verdict import CheckResult, Finding, Verdict, with_sentence
 from labrys.checkers.wording import node_of
 from labrys.control.nemesis.faults.age import UNTIL_TIMER
 from labrys.control.report.labels import grudge_text, sides_text
@@ -145,12 +145,8 @@ def with_faults(
             told = f"{cause} {told}" if cause else told
         else:
             told = None
-        if told is None:
-            return finding
-        head, newline, rest = finding.message.partition("\n")
-        message = f"{head} {told}{newline}{rest}"
-        data = {**finding.data, "faults": told}  # an experiment may replace it with the cause
-        return msgspec.structs.replace(finding, message=message, data=data)
+        # An experiment may replace this sentence with the cause.
+        return finding if told is None else with_sentence(finding, told, faults=told)
 
     return {
         name: msgspec.structs.replace(result, findings=tuple(map(added, result.findings)))

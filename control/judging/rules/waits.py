@@ -13,7 +13,7 @@ from labrys.checkers.run import liveness as _liveness
 from labrys.checkers.run.stats import Stats
 from labrys.checkers.support.final_phases import CREATIONS
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict, reworded
 from labrys.control.environments.backends import backend_of
 from labrys.control.judging.rules.facts import Facts, Results
 from labrys.control.judging.rules.remarks import (
@@ -148,10 +148,10 @@ def _with_end(finding: Finding, wait: Wait) -> Finding:
         end = f"It held only after about {after}" if is_late else f"It never held within {after}"
     else:
         end = f"It recovered after about {after}" if is_late else f"It never recovered in {after}"
-    first, newline, rest = finding.message.partition("\n")
-    message = f"{first}\n{end} of simulated time; the limit is {limit}.{newline}{rest}"
-    data = {**finding.data, "ended_after_s": round(wait.waited_s) if is_late else None}
-    return msgspec.structs.replace(finding, message=message, data=data)
+    details = [f"{end} of simulated time; the limit is {limit}.", *finding.details]
+    return reworded(
+        finding, details=details, ended_after_s=round(wait.waited_s) if is_late else None
+    )
 
 
 def _account(creations: Creations) -> CheckResult:

@@ -80,7 +80,8 @@ def where_observed(run: RunFiles) -> str:
 def _blocks(run: RunFiles, case: Case, sources: dict[str, str], secrets: Secrets) -> Iterator[str]:
     shell = Shell(case.transcript.nodes, machines_of(run, case))
     steps = Steps(case, shell)
-    headline, _, details = _with_steps(case.finding.message, steps).partition("\n")
+    headline = _with_steps(case.finding.headline, steps)
+    details = _with_steps("\n".join(case.finding.details), steps)
     instructions = [
         "## Set-up",
         *set_up(run, case, sources, secrets, shell),
@@ -134,7 +135,7 @@ def _evidence(run: RunFiles, case: Case, details: str, steps: Steps) -> Iterator
         if lost.isdisjoint(note.lines):
             yield _excerpt([note.title, *note.lines])
     others = [
-        masked(each.message.partition("\n")[0])
+        masked(each.headline)
         for checker, each in distinct_findings(run.results)
         if (checker, each.kind) != (case.checker, case.finding.kind)
     ]

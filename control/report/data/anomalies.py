@@ -144,7 +144,7 @@ def _anomaly(
         checker=checker,
         kind=kind,
         key=key,
-        title=finding.message.split("\n", 1)[0],
+        title=finding.headline,
         message=finding.message,
         start=start,
         end=end,

@@ -47,7 +47,7 @@ def details(results: Results, clearest: Finding | None) -> list[str]:
     if check is None or check.verdict is Verdict.UNKNOWN or not check.findings:
         return []
     finding = clearest or check.findings[0]
-    return [] if finding.ops and finding is clearest else finding.message.splitlines()[1:]
+    return [] if finding.ops and finding is clearest else [*finding.details]
 
 
 def deciding_result(results: Results, clearest: Finding | None) -> CheckResult | None:
@@ -61,7 +61,7 @@ def deciding_result(results: Results, clearest: Finding | None) -> CheckResult |
 
 def _headline(finding: Finding) -> str:
     """Return the first line of a finding; in runs of old with the reason, which stood elsewhere."""
-    headline = (finding.message.splitlines() or [""])[0]
+    headline = finding.headline
     if finding.key is not None and finding.key not in headline:
         headline = f"key {finding.key}: {headline}"
     if finding.kind:

@@ -17,7 +17,7 @@ from labrys.checkers.run.errors import UnhandledErrors
 from labrys.checkers.run.facts.notes import Note, notes_of
 from labrys.checkers.support.ranking import ranked_findings
 from labrys.checkers.text import counted
-from labrys.checkers.verdict import EXIT_CODES, CheckResult, Finding, Verdict
+from labrys.checkers.verdict import EXIT_CODES, CheckResult, Finding, Verdict, reworded
 from labrys.checkers.wording import date_text
 from labrys.control.environments.backends import backend_of
 from labrys.control.errors import EXIT_INTERRUPTED
@@ -145,13 +145,8 @@ def page_text(run: "RunFiles", data: "ReportData", *, color: bool = False) -> st
     told = stories(data, {finding.message for finding in in_tree})
 
     def shortened(finding: Finding) -> Finding:
-        head, newline, rest = finding.message.partition("\n")
-        is_told = one_line(head) in told
-        return (
-            msgspec.structs.replace(finding, message=f"(see above){newline}{rest}")
-            if is_told
-            else finding
-        )
+        is_told = one_line(finding.headline) in told
+        return reworded(finding, headline="(see above)") if is_told else finding
 
     results = run.results.with_findings(shortened)
     leading = [finding.message for _, finding in ranked_findings(run.results.checkers)[:1]]
@@ -226,14 +221,12 @@ def reason(run: Results) -> str:
 
     Of an unknown one a mistake of the client comes first: often it is the cause of all the rest.
     """
-    said = reasons(run.verdict, run.checkers, run.errors)
-    errors = run.checkers.get(UnhandledErrors.name)
+    checkers, first = run.checkers, []
+    errors = checkers.get(UnhandledErrors.name)
     if run.verdict is Verdict.UNKNOWN and errors is not None and errors.hint:
-        if errors.verdict is Verdict.UNKNOWN:
-            said.sort(key=lambda line: not line.startswith(f"{UnhandledErrors.name}: "))
-        else:
-            said.insert(0, one_line(errors.hint))
-    return "; ".join(said)
+        checkers = {UnhandledErrors.name: errors} | checkers
+        first = [] if errors.verdict is Verdict.UNKNOWN else [one_line(errors.hint)]
+    return "; ".join([*first, *reasons(run.verdict, checkers, run.errors)])
 
 
 def reasons(
@@ -290,9 +283,8 @@ def checker_lines(
 
 
 def finding_lines(finding: Finding, rest: str = _REST) -> list[str]:
-    """Return a finding as lines: its headline, then the rest of its message indented by two."""
-    head, *others = [one_line(line) for line in finding.message.splitlines()] or [""]
-    lines = [head, *(f"  {line}" for line in others)]
+    """Return a finding as lines: its headline, then its details indented by two."""
+    lines = [one_line(finding.headline), *(f"  {one_line(line)}" for line in finding.details)]
     if len(lines) > LINES_PRINTED_MAX:
         cut = len(lines) - LINES_PRINTED_MAX
         lines = [*lines[:LINES_PRINTED_MAX], f"  ... {cut} more lines, {rest}"]

@@ -60,4 +60,4 @@ class EarlyCrashes:
         )
         result = checker.check(seen, evidence)
         self.has_found = result.verdict is Verdict.INVALID
-        return result.findings[0].message.partition("\n")[0] if self.has_found else None
+        return result.findings[0].headline if self.has_found else None

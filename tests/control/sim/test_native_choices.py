@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 from tests.any_size import facts_of
+from tests.results import results_from
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
@@ -12,12 +13,13 @@ from labrys.control.cli.doctor import machine
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.hunt.swarm import vary
 from labrys.control.judging.rules.simulation import add_notes, excuse_unknown_calls
-from labrys.control.run.versions import changes
+from labrys.control.run.versions import why
 from labrys.control.sim.native import requirements
 from labrys.control.sim.native.guest import schedule_of
 from labrys.control.spec.scenario.timing import is_under_load
 from labrys.control.spec.spec import Spec, rerun_command, resolve, to_yaml
 from labrys.control.store.files.digests import DIGESTS, Life, Mark, first_difference, read_digests
+from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems import example
 from labrys.control.systems.registry import SYSTEMS, find_system
 
@@ -116,9 +118,12 @@ def test_damaged_digests_are_refused_and_missing_ones_are_none(tmp_path):
         read_digests(tmp_path)
 
 
-def test_only_the_features_that_differ_are_named():
-    before, after = ({"versions": {"CPU features": flags}} for flags in ("aes avx", "avx sha_ni"))
-    assert changes(before, after) == "Changed since then: CPU features (-aes +sha_ni)"
+def test_only_the_features_that_differ_are_named(tmp_path):
+    runs = [RunDirectory(tmp_path / name) for name in ("before", "after")]
+    for run, flags in zip(runs, ("aes avx", "avx sha_ni"), strict=True):
+        run.path.mkdir()
+        run.write_results(results_from({"verdict": "valid", "versions": {"CPU features": flags}}))
+    assert why(*runs) == "Changed since then: CPU features (-aes +sha_ni)"
 
 
 @pytest.mark.parametrize(

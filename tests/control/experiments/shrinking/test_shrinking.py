@@ -519,14 +519,14 @@ def test_a_failure_is_its_checker_and_its_kind(
     assert broken.checker == "raft"
     sighting = sighting_of(broken, *torn)
     assert sighting is not None
-    assert f"({broken.kind}): " in sighting.message  # the name of a promise
+    assert f"({broken.kind}): " in sighting.headline  # the name of a promise
     assert 0 < sighting.ended_s < torn[1].duration_s
     assert sighting_of(broken, *stale) is None
     assert failure_of(stale[1]) == Failure("linearizable", "", "stale")
     seen = sighting_of(Failure("linearizable", ""), *stale)
     assert seen is not None
     assert seen.key is not None
-    assert f" for {seen.key}" in seen.message
+    assert f" for {seen.key}" in seen.headline
     assert failure_of(results_from({"checkers": {"stats": {"verdict": "unknown"}}})) is None
 
 
