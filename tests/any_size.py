@@ -13,7 +13,6 @@ from labrys.checkers.responses.calls_file import CALLS, line_of
 from labrys.control.judging import judge
 from labrys.control.judging.rules.facts import Facts
 from labrys.control.judging.rules.overview import Survey
-from labrys.control.judging.rules.unreached import times_without_nodes
 
 
 def as_long(history: History, folder: Path) -> long_history.LongHistory:
@@ -48,7 +47,7 @@ def judge_twice(monkeypatch: pytest.MonkeyPatch, differences: list) -> None:
 
 def facts_of(spec, history: History, evidence, **more) -> Facts:
     """Return the facts of a run, for a test of a single rule."""
-    survey = Survey(history.phases, spans=times_without_nodes(spec.node_names, evidence.faults))
+    survey = Survey(history.phases)
     survey.see_all(history)
     again = partial(judge._judge_part, history, evidence)
     return Facts(spec, events.events_of(history), survey.overview, evidence, again, history, **more)

@@ -66,6 +66,12 @@ class Messages(Measuring):
         return _PerOperation(evidence.logs, self._per_op_max)
 
 
+def are_nodes_silent(logs: Mapping[str, Sequence[str]]) -> bool:
+    """Whether all messages were counted, and none went to a node after the first network fault."""
+    counts = (_read(node, lines).counts for node, lines in logs.items())
+    return bool(logs) and all(each is not None and not each.since_fault for each in counts)
+
+
 class _PerOperation:
     def __init__(self, logs: Mapping[str, Sequence[str]], per_op_max: float | None) -> None:
         self._logs = logs

@@ -14,12 +14,10 @@ from labrys.checkers.support.ranking import in_ranked_order
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.judging.rules import (
     causes,
-    coverage,
     expiry,
     preload,
     regression,
     simulation,
-    unreached,
     unusual,
     waits,
 )
@@ -53,12 +51,7 @@ VERDICT_RULES: Final[tuple[Rule, ...]] = (
     expiry.excuse_expiry,  # checkers of the history: to valid; may add an unknown result
     waits.accept_slow_recovery,  # evidence and stats: unknown to valid
     waits.doubt_interrupted_wait,  # promises: invalid to unknown
-    coverage.excuse_silent_nodes,  # coverage: unknown to valid
-    coverage.excuse_optional_faults,  # coverage: unknown to valid
-    coverage.require_events,  # coverage: valid to unknown
     regression.accept_regression,  # checkers that saw too little: unknown to valid
-    regression.require_places,  # coverage: valid to unknown
-    unreached.require_reach,  # coverage: valid to unknown
     simulation.doubt_shared_files,  # any checker: invalid to unknown
     simulation.name_flood,  # adds an unknown result; availability: invalid to unknown
     causes.complete_evidence,  # evidence: valid to unknown, so it has to see the final verdicts

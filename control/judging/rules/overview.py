@@ -1,7 +1,6 @@
 """What the rules know of all operations of a run. It takes each one once, and keeps only a few."""
 
-from bisect import bisect_left
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import Final
 
 import msgspec
@@ -9,7 +8,7 @@ import msgspec
 from labrys.checkers.history import FOREVER, HEAL, OK, History, Operation, Phases
 from labrys.checkers.op import NEMESIS, Op
 from labrys.checkers.promises.promise import Promise
-from labrys.checkers.run.errors import error_code, is_answer
+from labrys.checkers.run.errors import error_code
 from labrys.control.judging.rules.remarks import Remark, remarks_in
 from labrys.control.nemesis.timing.moves.moves import number_of
 
@@ -22,8 +21,6 @@ class Overview(msgspec.Struct):
     phases: Phases
     remarks: list[tuple[int, Remark]] = []
     moves_played: int = 0
-    count: int = 0
-    unanswered_count: int = 0
     served_before_heal_ns: int = 0
     served_after_heal_ns: int = 0
     """When the last answered operation before the heal began, and the first one after it."""
@@ -31,20 +28,15 @@ class Overview(msgspec.Struct):
     """By node: the index of the invocation."""
     errors: dict[tuple[str, str], tuple[int, Op]] = {}
     """By function and code: their number, and the first completion."""
-    successes_within: dict[tuple[int, int], int] = {}
 
 
 class Survey:
     """Takes the operations in order of invocation, as a `Measure` does."""
 
-    def __init__(
-        self, phases: Phases, promise: Promise | None = None, spans: Iterable[tuple[int, int]] = ()
-    ) -> None:
-        """The successes are counted within each of the `spans` of time."""
-        self._spans = sorted(spans)
+    def __init__(self, phases: Phases, promise: Promise | None = None) -> None:
         self._promise = promise
         self._healed_ns = phases.began_ns.get(HEAL, FOREVER)
-        self.overview = Overview(phases, successes_within=dict.fromkeys(self._spans, 0))
+        self.overview = Overview(phases)
 
     def see_all(self, history: History) -> None:
         """Take a whole history."""
@@ -61,14 +53,9 @@ class Survey:
     def see(self, operation: Operation, phase: str = "") -> None:
         """Take one more operation."""
         seen, invoke, end = self.overview, operation.invoke, operation.completion
-        seen.count += 1
         if end is not None and end.type is OK:
             seen.last_successes[end.node or invoke.node] = invoke.index
-            if self._spans and (place := bisect_left(self._spans, (invoke.time, 0))):
-                span = self._spans[place - 1]
-                seen.successes_within[span] += end.time < span[1]
         else:
-            seen.unanswered_count += end is None or not is_answer(end)
             if end is not None and end.error is not None and len(seen.errors) < _ERRORS_MAX:
                 count, first = seen.errors.get(kind := (invoke.f, error_code(end)), (0, end))
                 seen.errors[kind] = count + 1, first

@@ -3,16 +3,16 @@
 import random
 
 import pytest
-from tests.any_size import facts_of
 from tests.control.sim.sim_rig import running
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import History
 from labrys.checkers.op import NEMESIS, Op, OpType
+from labrys.checkers.run.coverage import FaultCoverage
 from labrys.checkers.support.fault_effects import EFFECTS, effects_of, effects_of_kind
-from labrys.checkers.verdict import CheckResult, Verdict
-from labrys.control.judging.rules.unreached import require_reach
+from labrys.checkers.verdict import Cause
+from labrys.control.judging.demands import demands_of
 from labrys.control.nemesis.faults.own import package_of
 from labrys.control.nemesis.ledger import Ledger, read_ledger
 from labrys.control.nemesis.nemesis import Nemesis, packages_for
@@ -58,16 +58,18 @@ def test_an_own_fault_has_no_known_effects_whatever_its_name(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("kind", "options", "verdict"),
+    ("kind", "options", "is_unreached"),
     [
-        *((kind, {}, Verdict.UNKNOWN) for kind in ("kill", "power", "pause", "freeze")),
-        ("restart", {"modes": ["together"]}, Verdict.UNKNOWN),
-        ("restart", {"modes": ["rolling"]}, Verdict.VALID),
-        ("freeze", {"targets": ["majority"]}, Verdict.VALID),
-        ("slow-cpu", {}, Verdict.VALID),
+        *((kind, {}, True) for kind in ("kill", "power", "pause", "freeze")),
+        ("restart", {"modes": ["together"]}, True),
+        ("restart", {"modes": ["rolling"]}, False),
+        ("freeze", {"targets": ["majority"]}, False),
+        ("slow-cpu", {}, False),
     ],
 )
-def test_operations_that_succeed_without_any_node_test_nothing(kind, options, verdict, tmp_path):
+def test_operations_that_succeed_without_any_node_test_nothing(
+    kind, options, is_unreached, tmp_path
+):
     faults = {kind: {"targets": ["all"], **options}}
     with running(faults=faults) as rig:
         events = recorded(rig.package, rig.package.plan(0, "seed"), tmp_path)
@@ -76,6 +78,6 @@ def test_operations_that_succeed_without_any_node_test_nothing(kind, options, ve
         for index, outcome in enumerate([OpType.INVOKE, OpType.OK] * 3)
     ]
     spec = resolve({"env": "sim", "nodes": 3, "seed": 1, "faults": faults})
-    facts = facts_of(spec, History(ops), Evidence(faults=events))
-    results = require_reach({"coverage": CheckResult(Verdict.VALID, "")}, facts)
-    assert results["coverage"].verdict is verdict
+    evidence = Evidence(faults=events, planned_faults=spec.fault_kinds)
+    result = FaultCoverage(demands_of(spec, None)).check(History(ops), evidence)
+    assert (result.cause is Cause.UNSUITABLE) is is_unreached

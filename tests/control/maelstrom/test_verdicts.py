@@ -1,7 +1,6 @@
 """What the numbers of messages mean for a verdict."""
 
 import pytest
-from tests.any_size import facts_of
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
@@ -12,7 +11,7 @@ from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.run.coverage import FaultCoverage
 from labrys.checkers.run.errors import UnhandledErrors
 from labrys.checkers.run.messages import Counts, Messages
-from labrys.control.judging.rules.coverage import excuse_silent_nodes
+from labrys.control.judging.demands import demands_of
 from labrys.control.spec.spec import Spec
 
 
@@ -54,11 +53,13 @@ def test_a_limit_that_could_not_be_checked_is_unknown():
 )
 def test_only_a_fault_between_silent_nodes_needs_no_effect(kind, stage, counts, verdict):
     faults = [FaultEvent(id=1, time=1, stage=stage, kind=kind)]
-    coverage = FaultCoverage().check(History([]), Evidence(faults, planned_faults=(kind,)))
-    facts = facts_of(Spec(), History([]), Evidence())
-    results = {"coverage": coverage, "messages": judged(counts)}
-    assert excuse_silent_nodes(results, facts)["coverage"].verdict == verdict
-    assert excuse_silent_nodes({"coverage": coverage}, facts)["coverage"].verdict == "unknown"
+    coverage = FaultCoverage(demands_of(Spec(faults=[kind]), None))
+
+    def verdict_with(**logs):
+        return coverage.check(History([]), Evidence(faults, (kind,), logs)).verdict
+
+    assert verdict_with(n0=[f"half a line{counts.line()}"], n1=[Counts().line()]) == verdict
+    assert verdict_with(n0=[counts.line()], n1=["not counted"]) == verdict_with() == "unknown"
 
 
 def test_a_crash_after_an_unknown_call_names_no_environment_that_is_refused():
