@@ -153,7 +153,7 @@ class LogPatterns:
         life.end = ending.end
         for report, written in zip(life.reports, log.reports(life), strict=True):
             text = report.text.strip()
-            if life.start_line is None:  # Earlier releases did not record who wrote a line.
+            if life.start_line is None:  # It is unknown which process wrote the line.
                 on_bad_disk = excuses.had_bad_disk() and not MEMORY_ERROR.search(text)
             else:
                 on_bad_disk = self._bad_disk(life, excuses, [written]) is not None

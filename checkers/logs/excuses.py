@@ -5,7 +5,7 @@ nodes that the fault can have affected, and only for as long as its effect can l
 
 A disk fault that returned errors notes the numbers of the lives that met it, as `lives`, and how
 old the last one was at the repair, as `age_ms`. Damage to files notes the first life after it, as
-`life`. Earlier releases noted neither: then it may have been any.
+`life`. If a ledger has neither, it may have been any.
 
 If a step of such a fault failed and no evidence came from the node, only the response may have been
 lost. The fault is then *unconfirmed*: a crash in its time is neither a finding nor excused.
@@ -45,7 +45,7 @@ _END_NO_PROCESS: Final = frozenset(
         *("leadership", "upgrade", "answers"),
     }
 )
-"""The faults of earlier releases that left no mark of an end. `oom` and those of users did."""
+"""The faults that cannot explain an end whose mark lacks the life, and so the active faults."""
 
 
 class Outage(NamedTuple):
@@ -141,7 +141,7 @@ class Excuses:
         own = [what.partition(":")[2] for what in end.during if what.startswith(OWN_FAULT)]
         if own and (end.code == 0 or end.signal in STOPS):
             return f"the fault {own[0]} stopped it"
-        if end.life is None and life.fatal is None and not life.reports:  # an earlier release
+        if end.life is None and life.fatal is None and not life.reports:  # an unnumbered end
             if kind := next((e.kind for e in self._events if e.kind not in _END_NO_PROCESS), None):
                 return f"the fault {kind} may have ended it"
             return None if has_served else _IN_SET_UP

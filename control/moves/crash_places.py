@@ -8,7 +8,8 @@ import random
 from collections import Counter
 from typing import Final
 
-from labrys.control.nemesis.disks.places import CAN_TEAR, updated, without_numbers
+from labrys.control.migrations.specs import migrated_place
+from labrys.control.nemesis.disks.places import CAN_TEAR, without_numbers
 from labrys.control.nemesis.timing.moves.moves import ANY_PLACE, RARE_PLACE, Move
 
 _CHANCE: Final = 0.3
@@ -92,7 +93,7 @@ class CrashPlaces:
             is_in_draft = file in self._drafts and last.endswith(f" {file}")
             is_chosen = self._rng.random() < self._chance(place, is_in_draft=is_in_draft)
         else:
-            is_chosen = place in (wanted, updated(wanted or ""))
+            is_chosen = place in (wanted, migrated_place(wanted or ""))
         self._passed.add((place, role))
         self._crashes[place] = self._crashes.get(place, 0) + is_chosen
         return place if is_chosen else None

@@ -9,7 +9,8 @@ from msgspec.structs import replace
 
 from labrys.checkers.support.ranking import in_ranked_order
 from labrys.checkers.verdict import CheckResult, Finding, Verdict, conclude_verdict
-from labrys.control.store.earlier import migrated, migrated_outage
+from labrys.control.migrations.missing import Missing, missing_facts
+from labrys.control.migrations.results import migrated_checkers, migrated_outage
 from labrys.control.store.files.masked_results import masked_results
 from labrys.control.store.files.samples import Amount
 from labrys.control.store.load import Load
@@ -73,11 +74,7 @@ class Results(msgspec.Struct, frozen=True):
     """The peak memory of each node that was sampled."""
 
     def __post_init__(self) -> None:
-        checkers = {name: migrated(result, name) for name, result in self.checkers.items()}
-        msgspec.structs.force_setattr(self, "checkers", in_ranked_order(checkers))
-        if self.not_recovered is not None:
-            stuck = migrated_outage(self.not_recovered, checkers.get("liveness"))
-            msgspec.structs.force_setattr(self, "not_recovered", stuck)
+        msgspec.structs.force_setattr(self, "checkers", in_ranked_order(self.checkers))
 
     @classmethod
     def of(
@@ -110,7 +107,8 @@ class Results(msgspec.Struct, frozen=True):
             bug=spec.bug,
             revision=fingerprint(),
             errors=tuple(errors),
-            checkers=dict(checkers),
+            # A user's checker may name no kinds and causes either.
+            checkers=migrated_checkers(checkers, is_stored=False),
             release=RELEASE,
             system=spec.system,
             **fields,
@@ -125,6 +123,11 @@ class Results(msgspec.Struct, frozen=True):
     def zero(self) -> datetime:
         """`started_at` as a time. Raises ValueError if the run has none."""
         return datetime.fromisoformat(self.started_at or "")
+
+    @property
+    def missing(self) -> frozenset[Missing]:
+        """The facts that the release of this run did not record."""
+        return frozenset() if self.verdict is None else missing_facts(self.release, self.checkers)
 
     def data_of(self, checker: str) -> dict[str, Any]:
         """Return the figures of a checker; none if it has not run."""
@@ -151,4 +154,7 @@ class Results(msgspec.Struct, frozen=True):
 
 def decode_results(content: bytes | str) -> Results:
     """Read a `results.json` of any release. Raises what `msgspec.json.decode` raises."""
-    return msgspec.json.decode(content, type=Results)
+    results = msgspec.json.decode(content, type=Results)
+    checkers, stuck = migrated_checkers(results.checkers), results.not_recovered
+    stuck = None if stuck is None else migrated_outage(stuck, checkers.get("liveness"))
+    return replace(results, checkers=in_ranked_order(checkers), not_recovered=stuck)

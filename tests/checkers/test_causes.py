@@ -4,10 +4,10 @@ import ast
 from pathlib import Path
 
 import msgspec
+from tests.results import results_from
 
 from labrys.checkers.support.causes import main_cause
 from labrys.checkers.verdict import Cause, CheckResult, Verdict, vacuous
-from labrys.control.store.results import Results
 
 ROOT = Path(__file__).parents[2]
 
@@ -52,7 +52,7 @@ def test_results_of_earlier_releases_get_their_causes():
         },
         "not_recovered": {"nodes": {"n1": "silent"}, "waited_s": 35},
     }
-    results = msgspec.convert(stored, Results)
+    results = results_from(stored)
     causes = [check.cause for check in results.checkers.values()]
     assert causes == [Cause.LIMIT, Cause.EXCUSED, Cause.OTHER]
     assert results.not_recovered["doubts"] == ["files were damaged"]

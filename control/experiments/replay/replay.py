@@ -28,6 +28,7 @@ from labrys.control.experiments.listed import (
     with_played_moves,
 )
 from labrys.control.experiments.single import run_and_print
+from labrys.control.migrations.specs import is_unmarked_regression
 from labrys.control.report.terminal.text import reason
 from labrys.control.run.diagnostics.supplies import assert_can_repeat
 from labrys.control.run.versions import changed_between, installs_differ, listed, why
@@ -35,7 +36,7 @@ from labrys.control.spec.spec import Spec
 from labrys.control.store.files.digests import first_difference, read_digests
 from labrys.control.store.plans import faults_in, operations_in, time_limit_of
 from labrys.control.store.results import Results
-from labrys.control.store.run_directory import SHRUNK, RunDirectory, find_run
+from labrys.control.store.run_directory import RunDirectory, find_run
 
 _WRITER: Final = re.compile(r'(?<="observed":\{)"labrys":\{"release":[^{}]*\},?')
 """The first line of a ledger names the release that wrote it."""
@@ -103,9 +104,8 @@ def recorded_for(
     assert_can_repeat(run, say)
     if not _is_exact(run, env):
         spec = with_played_moves(run, env or spec.env) or as_recorded(run, env or spec.env)
-    # Earlier releases did not store a shrunk run as a regression test. After a fix, its few
-    # operations would be too few for a verdict.
-    is_shrunk = spec.is_listed and (run.path / SHRUNK).exists()
+    # After a fix, the few operations of a shrunk run would be too few for a verdict.
+    is_shrunk = spec.is_listed and is_unmarked_regression(run.path)
     return msgspec.structs.replace(spec, regression=True) if is_shrunk else spec
 
 

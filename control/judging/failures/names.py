@@ -13,6 +13,7 @@ from labrys.checkers import kinds
 from labrys.checkers.run.errors import FAILED_ASSERT
 from labrys.checkers.support.ranking import convicts, ranked_findings
 from labrys.checkers.verdict import Finding, Verdict
+from labrys.control.migrations.results import GUESSED_KIND
 from labrys.control.report.labels import one_line
 from labrys.control.store.results import Results
 
@@ -185,6 +186,8 @@ def failure(checker: str, finding: Finding) -> Failure:
         return Failure(checker, anomaly, _assertion_words(data["text"]))
     if anomaly:
         return Failure(checker, anomaly, str(data.get("property", "")))
+    if GUESSED_KIND in data:
+        return Failure(checker, "")
     if "mismatch" in data:
         return Failure(checker, "", f"{finding.kind}:{data['mismatch']}")
     if finding.kind not in (kinds.CRASH, kinds.ASSERTION):

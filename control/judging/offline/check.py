@@ -201,7 +201,7 @@ def _check_run(run: "RunDirectory", reading: Reading) -> Checked:
     if not run.has_spec:
         if reading.model is not None or not (recheck := run.stored_results().recheck):
             return check_file(str(run.history), reading)
-        if not run.is_of_cluster:  # earlier releases kept nothing of its spec
+        if not run.is_of_cluster:  # Nothing of its spec was kept.
             raise UsageError(
                 f"{run.path}: this test was written in Python and has no spec; to check its "
                 f"history: {recheck}"
@@ -306,6 +306,7 @@ def _judged_again(
     from labrys.checkers.run.liveness import NotRecovered
     from labrys.checkers.run.preload import preloaded_in
     from labrys.control.judging.offline.stored_scenario import stored_scenario
+    from labrys.control.migrations.results import counted_operations
     from labrys.control.nemesis.ledger import read_ledger, read_losses
     from labrys.control.store.files.log_files import read_log_files
     from labrys.control.store.files.long_logs import logs_with_progress
@@ -327,6 +328,8 @@ def _judged_again(
         )
     )
     recorded = recorded_in(results.checkers, has_ended=results.verdict is not None)
+    if recorded.operations is None:
+        recorded = recorded._replace(operations=counted_operations(results.checkers))
     checkers = by_evidence(
         faults=read_ledger(run.ledger),
         logs=logs_with_progress(run, partial(click.echo, err=True)),

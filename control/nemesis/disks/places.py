@@ -14,6 +14,8 @@ import random
 import re
 from collections import Counter, deque
 
+from labrys.control.migrations.specs import migrated_place
+
 CAN_TEAR = "across sectors"
 """In the place of a flush: the file has grown into another sector, so it can be torn."""
 _CHANCE_MAX = 1 / 6
@@ -24,8 +26,6 @@ _STEPS = 3
 _NUMBER = re.compile(r"[0-9a-f]{8,}|(?<![0-9a-f])[0-9a-f]*\d[0-9a-f]*(?![a-z])|\d+")
 _TEMPORARY = re.compile(r"(?<=tmp)[a-z0-9_]{8}(?![a-z0-9])")
 """The random part of a name from `tempfile`."""
-_SPELLED_OUT = re.compile(r"(?<=tmp)(?:(?=[a-z_]*\\?#)(?:\\?#|[a-z_]){2,8}|[a-z_]{8})(?![a-z0-9])")
-"""The same in a place or a pattern of an earlier release, which replaced only its numbers."""
 
 
 def without_numbers(text: str) -> str:
@@ -33,14 +33,9 @@ def without_numbers(text: str) -> str:
     return _NUMBER.sub("#", _TEMPORARY.sub("#", text))
 
 
-def updated(stored: str) -> str:
-    """Return a stored place, or a pattern for one, with # in the names of temporary files."""
-    return _SPELLED_OUT.sub("#", stored)
-
-
 def matches(pattern: str, place: str) -> bool:
     """Whether a place has a pattern, which may come from an earlier release."""
-    return any(re.search(each, place) for each in (pattern, updated(pattern)))
+    return any(re.search(each, place) for each in (pattern, migrated_place(pattern)))
 
 
 class Steps:

@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Any, Final
 
 from labrys.control.base.stored_file import is_stored_run
+from labrys.control.migrations.specs import with_earlier_shapes
 from labrys.control.spec.compose import model as compose_model
 from labrys.control.spec.project import sources
-from labrys.control.spec.project.earlier_shapes import with_earlier_shapes
 from labrys.control.spec.project.tested import Tested, checkout_around, read_tested
 from labrys.control.systems.user_code import file_names
 

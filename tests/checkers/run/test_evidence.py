@@ -5,7 +5,7 @@ from tests.checkers.played_run import NODES, Played, is_read
 
 from labrys.checkers.history import HEAL
 from labrys.checkers.run.coverage import FaultCoverage
-from labrys.checkers.run.evidence import NAME, Collector, Recorded, completed, recorded_in
+from labrys.checkers.run.evidence import NAME, Collector, Recorded, completed
 from labrys.checkers.run.facts.after_heal import Declared
 from labrys.checkers.support.final_phases import FINAL_WRITES, REREADS
 from labrys.checkers.verdict import CheckResult, Verdict
@@ -74,8 +74,6 @@ def test_a_node_that_never_serves_needs_a_declaration(is_asked):
     assert missing(evidence(run)) == ["nodes"]
     assert "followers_refuse = True" in evidence(run).hint
     assert missing(evidence(run, Declared(followers_refuse=True))) == []
-    earlier = recorded_in({}, has_ended=True)
-    assert missing(evidence(run, **earlier._asdict())) == []
 
 
 def refused_by_n2(error, at_last=None):

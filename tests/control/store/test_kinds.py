@@ -4,6 +4,7 @@ from pathlib import Path
 
 import msgspec
 import pytest
+from tests.results import results_from
 
 from labrys.checkers.catalogue import checker_for
 from labrys.checkers.checker import Evidence
@@ -32,7 +33,7 @@ def as_released(result: CheckResult) -> CheckResult:
     stored.pop("saw_too_little", None)
     for finding in stored.get("findings", ()):
         del finding["kind"]
-    return msgspec.convert({"checkers": {"main": stored}}, Results).checkers["main"]
+    return results_from({"checkers": {"main": stored}}).checkers["main"]
 
 
 @pytest.mark.parametrize(

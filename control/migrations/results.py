@@ -1,8 +1,6 @@
-"""Gives results of earlier releases the fields that these had only in words.
+"""Gives results of earlier releases the fields that these had only in words."""
 
-The words here are those that were released: they do not follow the messages of today.
-"""
-
+from collections.abc import Mapping
 from typing import Any, Final
 
 import msgspec
@@ -11,6 +9,8 @@ from labrys.checkers import kinds
 from labrys.checkers.run.facts.evidence_cause import evidence_cause
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 
+GUESSED_KIND: Final = "kind_is_guessed"
+"""In the data of a finding that was stored without its kind. Its failure keeps its name."""
 _KINDS: Final = {
     "Lost": kinds.LOST,
     "Stale read": kinds.STALE,
@@ -30,20 +30,12 @@ _BLAMES_CLIENT: Final = ("the client raised", "the answers have a wrong form")
 _DAMAGED: Final = "files were damaged"
 
 
-def migrated(result: CheckResult, checker: str = "") -> CheckResult:
-    """Return what a checker concluded, as today's would store it.
-
-    This also applies to a user's checker that was written for an earlier release.
-    """
-    was_vacuous = result.verdict is Verdict.UNKNOWN and result.summary.startswith("vacuous")
-    result = msgspec.structs.replace(
-        result,
-        saw_too_little=result.saw_too_little or was_vacuous,
-        findings=tuple(map(_with_kind, result.findings)),
-    )
-    if result.verdict is Verdict.UNKNOWN and result.cause is None:
-        return msgspec.structs.replace(result, cause=_cause(result, checker))
-    return result
+def migrated_checkers(
+    checkers: Mapping[str, CheckResult], *, is_stored: bool = True
+) -> dict[str, CheckResult]:
+    """Return what the checkers concluded, with the kinds and causes that they did not name."""
+    mark = {GUESSED_KIND: True} if is_stored else {}
+    return {name: _migrated(result, name, mark) for name, result in checkers.items()}
 
 
 def migrated_outage(stuck: dict[str, Any], liveness: CheckResult | None) -> dict[str, Any]:
@@ -56,6 +48,26 @@ def migrated_outage(stuck: dict[str, Any], liveness: CheckResult | None) -> dict
         doubts.append(_DAMAGED)
     has_client_failed = any(doubt.startswith(_BLAMES_CLIENT) for doubt in doubts)
     return stuck | {"doubts": doubts, "lost": [], "has_client_failed": has_client_failed}
+
+
+def counted_operations(checkers: Mapping[str, CheckResult]) -> int | None:
+    """Return how many operations a run had whose evidence does not say it; None if unknown."""
+    if "stats" not in checkers or "phases" not in checkers["stats"].data:
+        return None
+    phases = checkers["stats"].data["phases"].values()
+    return sum(sum(counts.values()) for of_phase in phases for counts in of_phase.values())
+
+
+def _migrated(result: CheckResult, checker: str, mark: Mapping[str, bool]) -> CheckResult:
+    was_vacuous = result.verdict is Verdict.UNKNOWN and result.summary.startswith("vacuous")
+    result = msgspec.structs.replace(
+        result,
+        saw_too_little=result.saw_too_little or was_vacuous,
+        findings=tuple(_with_kind(each, mark) for each in result.findings),
+    )
+    if result.verdict is Verdict.UNKNOWN and result.cause is None:
+        return msgspec.structs.replace(result, cause=_cause(result, checker))
+    return result
 
 
 def _cause(result: CheckResult, checker: str) -> Cause:
@@ -85,9 +97,9 @@ def _cause(result: CheckResult, checker: str) -> Cause:
     return Cause.TOO_LITTLE if result.saw_too_little else Cause.OTHER
 
 
-def _with_kind(finding: Finding) -> Finding:
+def _with_kind(finding: Finding, mark: Mapping[str, bool]) -> Finding:
     if finding.kind in _VAGUE:
         for words, kind in _KINDS.items():
             if finding.message.startswith(words):
-                return msgspec.structs.replace(finding, kind=kind)
+                return msgspec.structs.replace(finding, kind=kind, data={**finding.data, **mark})
     return finding
