@@ -79,7 +79,7 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     """One thing that a checker has to say, with the ops that show it."""
 
     message: str
-    """The `headline`, and below it the `details`, if there are any."""
+    """One line or several. The first is the `headline`, and the others are the `details`."""
     ops: tuple[int, ...] = ()
     """Indices into the history."""
     key: str | None = None
