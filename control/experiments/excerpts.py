@@ -6,6 +6,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from labrys.checkers.fault_kinds import fault_kind
 from labrys.checkers.history import MAIN, Operation
 from labrys.checkers.promises.promise import Kind
 from labrys.checkers.verdict import Finding
@@ -238,7 +239,7 @@ def _at_first_exchange(fault: PlannedFault, op: PlannedOperation) -> Iterator[Pl
     """
     plan = fault.plan or {}
     is_timed = plan.get("at", events.TIME) in (events.TIME, REQUEST)
-    if plan and is_timed and fault.kind in events.WAITING_KINDS and not is_in_first_start(plan):
+    if plan and is_timed and fault_kind(fault.kind).can_wait and not is_in_first_start(plan):
         at_s = max(0.0, round(op.at_s - _GAP_S, 6))
         for event in (events.REPLY, events.CALL):
             aimed = {"at": event, "matching": ".", "optional": True, "draw": "excerpt"}

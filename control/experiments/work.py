@@ -6,9 +6,9 @@ machine. For a small Python service, a unit is about a CPU millisecond.
 
 from typing import Final, NamedTuple
 
+from labrys.checkers.fault_kinds import fault_kind
 from labrys.checkers.run import evidence
 from labrys.checkers.run.coverage import FaultCoverage
-from labrys.checkers.support.fault_effects import effects_of_kind
 from labrys.control.judging.rules.in_force import applied
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.store.results import Results
@@ -48,7 +48,7 @@ def work_of(run: RunDirectory, results: Results) -> int:
     starts += sum(
         len(fault.targets)
         for fault in faults
-        if effects_of_kind(fault.kind, is_own=fault.shadows_built_in).ends_process
+        if fault_kind(fault.kind, is_own=fault.shadows_built_in).ends_process
     )
     main_s = (results.duration_s or 0) - sum(results.timings.get(each, 0) for each in _WAITS)
     busy_s = min(main_s, operations + len(faults))  # A second without any step is idle.

@@ -16,9 +16,8 @@ from labrys.control.errors import MachineError
 from labrys.control.maelstrom.first_requests import first_requests_of
 from labrys.control.maelstrom.launch import with_streams
 from labrys.control.maelstrom.router import Router
-from labrys.control.nemesis.nemesis import OF_MESSAGES
 from labrys.control.sim.base_stage import BaseStage
-from labrys.control.sim.faults.registry import SIM_FAULTS
+from labrys.control.sim.faults.variants import VARIANTS
 from labrys.control.sim.native.guest import NativeGuest
 from labrys.control.sim.native.launch import path_for
 from labrys.control.sim.native.process import NativeProcess
@@ -49,7 +48,7 @@ class SimulatedStage(BaseStage):
         self._native = NativeGuest(scenario.spec, run_dir)
         self.env = _Environment(self, scenario, self._native, say, stop)
         self.system = scenario.system_on(self.env)
-        self.packages = scenario.faults_on(self.system, {**SIM_FAULTS, **OF_MESSAGES})
+        self.packages = scenario.faults_on(self.system, VARIANTS)
 
     def versions(self) -> dict[str, str]:
         """See `Stage`."""

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from labrys.checkers.support.fault_effects import EFFECTS
+from labrys.checkers.fault_kinds import KINDS
 
 _BEFORE_0_5: Final = re.compile(rb"# labrys 0\.[1-4]\.")
 """The first line of their specs."""
@@ -75,6 +75,6 @@ def _plain(condition: Any) -> Any:
 
 
 def _without(kind: str, options: Any) -> Any:
-    if options is None or kind in EFFECTS:  # Built-in faults never had the option.
+    if options is None or kind in KINDS:  # Built-in faults never had the option.
         return options
     return {name: value for name, value in options.items() if name != "read_only"}

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from labrys.checkers.fault_kinds import fault_kind
 from labrys.control.moves.injector import Injector
 from labrys.control.nemesis.events import events
 from labrys.control.nemesis.events.background import BACKGROUND
@@ -46,7 +47,7 @@ class Held:
         for condition in new:
             kind, nodes = condition.kind, nodes_of(condition.target)
             plan = conditions.plan_of(condition, self._faults.packages[kind], nodes, move.draw)
-            if kind in events.WAITING_KINDS:  # the move has chosen the moment
+            if fault_kind(kind).can_wait:  # the move has chosen the moment
                 plan = events.without_event(plan)
             is_interrupted = kind == MEMBERSHIP and (move.until_sent or move.until_heard)
             if is_interrupted or kind in (LEADERSHIP, RESTART):

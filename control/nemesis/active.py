@@ -18,7 +18,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from labrys.checkers.fault import FaultStage
-from labrys.checkers.support.fault_effects import EFFECTS, ENDED_BY, effects_of_kind
+from labrys.checkers.fault_kinds import KINDS, fault_kind
+from labrys.checkers.support.fault_effects import ENDED_BY
 from labrys.control.environments.process import State
 from labrys.control.nemesis.down import DownNodes
 from labrys.control.nemesis.faults.own import OwnFault
@@ -67,7 +68,7 @@ class ActiveFaults:
         """Write an event of a fault to the ledger."""
         package = fault.package
         if isinstance(package, OwnFault):
-            more["shadows_built_in"] = package.kind in EFFECTS
+            more["shadows_built_in"] = package.kind in KINDS
             if package.is_command and stage is FaultStage.PLANNED:
                 more["is_command"] = True
             elif stage is FaultStage.UNDONE and package.ended.intersection(fault.planned.targets):
@@ -184,7 +185,7 @@ class ActiveFaults:
 
     def _spared(self, package: FaultPackage, lane: int | None) -> set[str]:
         """Return the nodes that other lanes hold, unless `DownNodes` protects them anyway."""
-        if effects_of_kind(package.kind, is_own=isinstance(package, OwnFault)).keeps_process_down:
+        if fault_kind(package.kind, is_own=isinstance(package, OwnFault)).keeps_process_down:
             return set()
         return {node for fault in self._others(package, lane) for node in fault.held}
 

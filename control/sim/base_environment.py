@@ -8,10 +8,14 @@ from typing import Any, Final, Generic, TypeVar
 
 from labrys.control.environments.base import Environment, Output
 from labrys.control.errors import ClusterError
+from labrys.control.nemesis.events import events
+from labrys.control.nemesis.events.watches import AckWatch, LogWatch, Watch
 from labrys.control.sim.base_machine import BaseMachine
 from labrys.control.sim.clock import EPOCH_MS
 from labrys.control.sim.network import BaseNetwork
+from labrys.control.sim.request_watch import SimRequestWatch
 from labrys.control.sim.simulator import World
+from labrys.control.systems.base import System
 
 LOG: Final = "log"
 """The name of a node's log file."""
@@ -42,6 +46,15 @@ class BaseEnvironment(ABC, Generic[_MachineT]):
         self.machines = {node: make_machine(node) for node in nodes}
         self.started_at = started_at
         self._hosts = {node: host for host, node in network.nodes.items()}
+
+    def watches(self, system: System) -> dict[str, Watch]:
+        """Return a watch for each event that can be seen on these nodes."""
+        requests = SimRequestWatch(self.world, system)
+        return {
+            events.ACK: AckWatch(system),
+            events.LOG: LogWatch(self, system),
+            events.REQUEST: requests,
+        }
 
     def all_machines(self) -> list[_MachineT]:
         """Return the machines of the nodes, and any others."""

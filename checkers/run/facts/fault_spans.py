@@ -4,10 +4,11 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from labrys.checkers.fault import FaultEvent, FaultStage
+from labrys.checkers.fault_kinds import FaultKind
 from labrys.checkers.history import FOREVER
 from labrys.checkers.run.facts.calm import GRADUAL
 from labrys.checkers.run.facts.times import Times
-from labrys.checkers.support.fault_effects import Effects, effects_of
+from labrys.checkers.support.fault_effects import effects_of
 
 
 class Span(NamedTuple):
@@ -19,7 +20,7 @@ class Span(NamedTuple):
     is_confirmed: bool
 
     @property
-    def effects(self) -> Effects:
+    def effects(self) -> FaultKind:
         return effects_of(self.planned)
 
 

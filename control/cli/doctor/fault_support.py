@@ -3,18 +3,18 @@
 See `labrys.control.run.fault_trial` for how.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 
 import click
 import msgspec
 
+from labrys.checkers.fault_kinds import fault_kind
 from labrys.control.cli.doctor.machine import asked_for
 from labrys.control.environments import registry as environments
 from labrys.control.environments.backends import LOCAL, backend_of
 from labrys.control.nemesis.disks import layer
 from labrys.control.nemesis.nemesis import KINDS, PACKAGES
 from labrys.control.nemesis.network.rule_fault import RuleFault
-from labrys.control.nemesis.package import FaultPackage
 from labrys.control.run.fault_trial import NODES, try_faults
 
 __all__ = ["NODES", "Row", "print_table", "table"]
@@ -40,24 +40,15 @@ def table(names: Sequence[str], hosts: Sequence[str] = ()) -> list[Row]:
     if not only.has_network:
         return [*_of_messages()]
     found = {name: try_faults(name, hosts) for name in names}
-    packages: Mapping[str, type[FaultPackage]] = PACKAGES
-    words = {kind: (package.mechanism, package.cure_word) for kind, package in packages.items()}
-    if only.is_simulated:
-        from labrys.control.sim.faults.wording import mechanism_and_undo
-        from labrys.control.sim.raftkv.stage import SIM_PACKAGES
-
-        packages = {**PACKAGES, **SIM_PACKAGES}
-        words = {kind: mechanism_and_undo(package) for kind, package in packages.items()}
-    return [
-        Row(
-            fault=kind,
-            mechanism=words[kind][0],
-            evidence=package.evidence,
-            undo=words[kind][1],
-            environments={name: found[name][kind] for name in names},
-        )
-        for kind, package in packages.items()
-    ]
+    rows = []
+    for kind, package in PACKAGES.items():
+        mechanism, undo = package.mechanism, package.cure_word
+        if only.is_simulated:
+            mechanism = fault_kind(kind).simulated_mechanism or mechanism
+            undo = fault_kind(kind).simulated_undo or undo
+        obstacles = {name: found[name][kind] for name in names}
+        rows.append(Row(kind, mechanism, package.evidence, undo, obstacles))
+    return rows
 
 
 def _of_messages() -> Iterator[Row]:

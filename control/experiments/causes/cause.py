@@ -6,19 +6,13 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from labrys.checkers.support.fault_effects import effects_of_kind
+from labrys.checkers.fault_kinds import RANKED, fault_kind
 from labrys.control.base.node_names import NO_ROLE, role_of
 from labrys.control.judging.failures import names
 from labrys.control.nemesis.timing.moves import moves
 from labrys.control.nemesis.timing.moves.moves import Move
 from labrys.control.spec.spec import Spec
 
-_NAMING_ORDER: Final = (
-    *("kill", "restart", "answers", "pause", "partition", "reset", "silence", "power", "disk"),
-    *("clock", "age", "delay", "loss", "flap"),
-)
-"""Of several kinds that show a bug, the first one in this order names it."""
-_WITHOUT_TARGET: Final = ("partition", "age")
 _LOADS: Final = {
     names.ALONE: "One request at a time is enough.",
     names.OTHER_OBJECTS: "One request at a time is enough, if some are for other objects.",
@@ -65,8 +59,8 @@ class Trigger(NamedTuple):
         """Return it with its roles, or in a system without roles perhaps with its nodes."""
         roles = {*map(role_of, self.nodes)}
         hit = roles if roles != {NO_ROLE} else {*self.nodes} if names_nodes else set()
-        noun = effects_of_kind(self.kind, is_own=self.is_own).noun
-        if self.kind in _WITHOUT_TARGET or not hit:
+        noun = fault_kind(self.kind, is_own=self.is_own).noun
+        if not (hit and fault_kind(self.kind).names_targets):
             return f"{noun} ({self.sides})" if self.sides and names_nodes else noun
         return f"{noun} of {' and '.join(sorted(hit))}"
 
@@ -115,7 +109,7 @@ class Cause(NamedTuple):
         """Return the last part of a narrower name, which tells this cause from others."""
         if self.load or not self.triggers:
             return self.load
-        order = [*_NAMING_ORDER, *sorted(each.kind for its in self.triggers for each in its)]
+        order = [*RANKED, *sorted(each.kind for its in self.triggers for each in its)]
         first = {min(self._naming_kinds(its), key=order.index) for its in self.triggers}
         return names.label_of_faults(sorted(first, key=order.index))
 

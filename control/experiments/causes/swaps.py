@@ -9,6 +9,7 @@ from typing import Any, Final, NamedTuple
 
 from msgspec.structs import replace
 
+from labrys.checkers.fault_kinds import USUAL, fault_kind
 from labrys.control.base.node_names import role_of
 from labrys.control.experiments.causes.strikes import Strike
 from labrys.control.experiments.regression.survivable import fair_options, survivable_kinds
@@ -22,23 +23,10 @@ from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 from labrys.control.systems.roles.stack import dependencies_of
 
-_SWAPPED: Final = ("kill", "restart", "answers", "pause", "partition", "reset", "power", "disk")
-"""The kinds that can take the place of another."""
-_STALLS: Final = ("answers", "pause", "partition")
-_AT_OTHER_END: Final = {
-    "reset": "kill",
-    **dict.fromkeys(("partition", "silence", "flap", "loss", "delay", "bandwidth"), "pause"),
-}
-"""For each fault of a connection, the fault of a dependency that looks the same to its caller."""
 _STALL_S: Final = 7.0
 """A stall only matters if it outlasts a timeout."""
 _RECOVERY_S: Final = 3.0
 """The steps after a swapped fault come this much later, so that they find the system running."""
-_OPTIONS: Final[dict[str, dict[str, Any]]] = {
-    "restart": {"modes": ["together"]},
-    "power": {"unsynced": ["lose"]},
-    "disk": {"modes": ["error"]},
-}
 
 
 class Swap(NamedTuple):
@@ -55,7 +43,7 @@ def swaps_of(spec: Spec, kind: str, strikes: Sequence[Strike]) -> Iterator[Swap]
 
     `strikes` lists where the faults hit when this test ran.
     """
-    others = [each for each in survivable_kinds(spec) if each in _SWAPPED and each != kind]
+    others = [each for each in survivable_kinds(spec) if each in USUAL and each != kind]
     if isinstance(spec.moves, list):
         return _swaps_of_moves(spec, spec.moves, kind, others)
     return _swaps_of_faults(spec, strikes, kind, others)
@@ -102,7 +90,7 @@ def _swaps_of_faults(
         lost = [_swapped(spec, fault, "answers", called) for fault in faults]
         yield Swap("answers", called, _with_room(spec, faults, lost))
     # A connection also fails if its other end does. One node stands for each role there.
-    if (alike := _AT_OTHER_END.get(kind, "")) in others:
+    if (alike := fault_kind(kind).at_other_end) and alike in others:
         for node in {role_of(each): each for each in reversed(called)}.values():
             if (node,) != nodes and _can_hit(spec, alike, [node]):
                 swapped = [_swapped(spec, fault, alike, [node]) for fault in faults]
@@ -118,7 +106,7 @@ def called_nodes(spec: Spec) -> tuple[str, ...]:
 def crashed_at_rest(spec: Spec, kind: str, nodes: Sequence[str]) -> tuple[Spec, Spec]:
     """Return two tests with only the listed operations. The first then crashes the idle nodes."""
     at_s = max((op.at_s for op in spec.operations or ()), default=0.0) + _STALL_S
-    options = {**_OPTIONS.get(kind, {}), "targets": [[*nodes]]}
+    options = {**fault_kind(kind).swap_options, "targets": [[*nodes]]}
     crash = PlannedFault(at_s=at_s, hold_s=0.1, kind=kind, options=options)
     control = replace(spec, fault_plan=[], time_limit=at_s + _RECOVERY_S)
     return replace(control, fault_plan=[crash]), control
@@ -138,7 +126,7 @@ def _all_wait_for(faults: Sequence[PlannedFault], names: Sequence[str]) -> bool:
 
 def _event_of(fault: PlannedFault) -> dict[str, Any]:
     """Return the options with which another fault waits for the same event."""
-    if fault.kind not in events.WAITING_KINDS:
+    if not fault_kind(fault.kind).can_wait:
         return {}
     if fault.plan is not None:
         return events.options_in(fault.plan)
@@ -147,7 +135,7 @@ def _event_of(fault: PlannedFault) -> dict[str, Any]:
 
 def _swapped(spec: Spec, fault: PlannedFault, kind: str, nodes: Sequence[str]) -> PlannedFault:
     event = _event_of(fault)
-    hold_s = fault.hold_s + _STALL_S * (kind in _STALLS)
+    hold_s = fault.hold_s + _STALL_S * fault_kind(kind).stalls_callers
     if kind == "partition":
         rest = [node for node in spec.node_names if node not in nodes]
         cut = grudge.to_json(grudge.complete([nodes, rest]))
@@ -155,7 +143,12 @@ def _swapped(spec: Spec, fault: PlannedFault, kind: str, nodes: Sequence[str]) -
         plan |= {name: value[0] if name == "at" else value for name, value in event.items()}
         plan |= {"optional": True, "draw": "swap"} if event else {}
         return PlannedFault(at_s=fault.at_s, hold_s=hold_s, kind=kind, plan=plan)
-    options = {**fair_options(spec, kind), **_OPTIONS.get(kind, {}), **event, "targets": [[*nodes]]}
+    options = {
+        **fair_options(spec, kind),
+        **fault_kind(kind).swap_options,
+        **event,
+        "targets": [[*nodes]],
+    }
     return PlannedFault(at_s=fault.at_s, hold_s=hold_s, kind=kind, options=options)
 
 

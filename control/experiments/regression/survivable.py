@@ -5,7 +5,7 @@ from collections.abc import Collection
 from contextlib import suppress
 from typing import Any, Final
 
-from labrys.checkers.support.fault_effects import effects_of_kind
+from labrys.checkers.fault_kinds import USUAL, fault_kind
 from labrys.control.environments.backends import SIM
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.disks import fuse, volume
@@ -15,9 +15,7 @@ from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, read_project_defaults
 from labrys.control.systems.registry import faults_in_file_of
 
-_USUAL: Final = ("kill", "restart", "answers", "pause", "partition", "reset", "power", "disk")
-"""What any system meets. Rarer kinds are added only if the system or its project lists them."""
-_CRASHES: Final = tuple(kind for kind in _USUAL if effects_of_kind(kind).ends_process)
+_CRASHES: Final = tuple(kind for kind in USUAL if fault_kind(kind).ends_process)
 
 
 def survivable_kinds(spec: Spec) -> list[str]:
@@ -27,7 +25,8 @@ def survivable_kinds(spec: Spec) -> list[str]:
     return [
         kind
         for kind in promised_kinds(spec)
-        if kind not in backend.refused_faults and (has_signals or kind != "restart")
+        if kind not in backend.refused_faults
+        and (has_signals or not fault_kind(kind).needs_signals)
     ]
 
 
@@ -36,7 +35,8 @@ def promised_kinds(spec: Spec) -> list[str]:
     scenario, packages = Scenario.of(spec), packages_for(spec.system)
     listed = _of_project()
     named = scenario.system.survives_faults if listed is None else listed
-    by_default = [*_USUAL, *(kind for kind in ALL if kind in (named or ()))]
+    # Rarer kinds are added only if the system or its project lists them.
+    by_default = [*USUAL, *(kind for kind in ALL if kind in (named or ()))]
     stated = by_default if spec.variation_faults is None else spec.variation_faults
     wanted = [kind for kind in dict.fromkeys(stated) if listed is None or kind in listed]
     kinds = possible(wanted, SIM.env, spec.system, scenario.deployed_system)[0]
@@ -86,7 +86,7 @@ def _may_be_cache(spec: Spec) -> bool:
     """Whether neither a list nor the test's own faults say that data outlasts a restart."""
     own = faults_in_file_of(spec.system)
     return not _has_list(spec) and not any(
-        effects_of_kind(kind, is_own=kind in own).ends_process for kind in spec.fault_kinds
+        fault_kind(kind, is_own=kind in own).ends_process for kind in spec.fault_kinds
     )
 
 

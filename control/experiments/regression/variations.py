@@ -17,6 +17,7 @@ from typing import Any, Final
 import msgspec
 from msgspec.structs import replace
 
+from labrys.checkers.fault_kinds import fault_kind
 from labrys.control.base.node_names import NO_ROLE, role_of
 from labrys.control.errors import UsageError
 from labrys.control.experiments.causes.strikes import Strike
@@ -287,7 +288,7 @@ def _options(spec: Spec, kind: str, turn: int) -> _Fields:
     options = _as_planned(spec, kind)
     if (hold_s := max(fault.hold_s for fault in faults)) > _LONG_S:
         options["hold_s"] = 2 * hold_s
-    if kind not in events.KINDS or not plans:
+    if not fault_kind(kind).waits_by_default or not plans:
         return options
     options.pop("at", None)
     at = _distinct([plan.get("at") for plan in plans])

@@ -18,9 +18,9 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from labrys.checkers.fault import FaultStage, event_text
+from labrys.checkers.fault_kinds import fault_kind
 from labrys.checkers.history import HEAL, MAIN, PHASE
 from labrys.checkers.op import NEMESIS, Op, OpType
-from labrys.checkers.support.fault_effects import effects_of_kind
 from labrys.control.experiments.listed import (
     PinnedWorkers,
     in_environment,
@@ -115,7 +115,7 @@ class RealSteps:
             if (fault.planned.plan or {}).get("thread"):
                 found.append("stall a single thread")
             elif fault.at and self._event(fault, 0).get("at") != events.FILE:
-                noun = effects_of_kind(fault.planned.kind).noun
+                noun = fault_kind(fault.planned.kind).noun
                 found.append(f"place {noun} exactly {event_text(fault.at, is_brief=True)}")
         return [*dict.fromkeys(found)]
 
@@ -162,7 +162,7 @@ class RealSteps:
     def _event(self, fault: _Fault, turn: int) -> _Plan:
         """Return the fields with which a fault waits on real nodes."""
         kind, event, place = fault.planned.kind, fault.at.get("event"), fault.at.get("place", "")
-        if event is None or kind not in events.WAITING_KINDS:
+        if event is None or not fault_kind(kind).can_wait:
             return {}
         if self._can_stop_at_files(fault) and event in (events.FILE, events.MAINTENANCE):
             return {"at": events.FILE, "matching": _file_pattern(place, is_loose=turn % 2 == 1)}
@@ -192,7 +192,7 @@ class RealSteps:
         for index in responses:
             after[index] = min(_RESPONSE_S, _RESPONSES_MAX_S / len(responses))
         for fault, following in zip(self._faults, [*self._faults[1:], None], strict=False):
-            starts = effects_of_kind(fault.planned.kind).ends_process
+            starts = fault_kind(fault.planned.kind).ends_process
             is_awaited = following is not None and _interrupts_recovery(following)
             after[fault.began - 1] += _FAULT_S * bool(fault.at)
             after[fault.hit] += _FAULT_S * (not (fault.planned.plan or {}).get(BACKGROUND))
@@ -210,12 +210,12 @@ class RealSteps:
         self, fault: _Fault, event: _Plan, times: Mapping[int, float], pace: float
     ) -> PlannedFault:
         plan = {name: value for name, value in (fault.planned.plan or {}).items() if name != "move"}
-        if fault.planned.kind in events.WAITING_KINDS:
+        if fault_kind(fault.planned.kind).can_wait:
             plan = events.without_event(plan)
         lead_s = _FAULT_S * pace
         at_s = round(times[fault.began] - lead_s, 6) if event else times[fault.hit]
         # A fault that lets the request through can simply begin first, and is then never too late.
-        if event and (event.get("after_s") != 0 or effects_of_kind(fault.planned.kind).halts_node):
+        if event and (event.get("after_s") != 0 or fault_kind(fault.planned.kind).halts_node):
             within_s = times[fault.hit] - at_s + lead_s + event.get("after_s", 0)
             plan |= event | {"within_s": round(min(within_s, events.WITHIN_MAX_S), 3)}
         hold_s = max(round(times[fault.ended] - at_s, 6), 1e-6)

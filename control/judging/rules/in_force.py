@@ -14,10 +14,10 @@ import msgspec
 
 from labrys.checkers import kinds
 from labrys.checkers.fault import FaultEvent, FaultStage, event_text
+from labrys.checkers.fault_kinds import fault_kind
 from labrys.checkers.history import FOREVER, History, Operation
 from labrys.checkers.logs.marks import LOG_TICK_NS
 from labrys.checkers.run.facts.calm import GRADUAL
-from labrys.checkers.support.fault_effects import effects_of_kind
 from labrys.checkers.verdict import CheckResult, Finding, Verdict, with_sentence
 from labrys.checkers.wording import node_of
 from labrys.control.nemesis.faults.age import UNTIL_TIMER
@@ -25,15 +25,6 @@ from labrys.control.report.labels import grudge_text, sides_text
 
 _NAMED_MAX: Final = 3
 _REPEATED: Final = "duplicate-elements"
-_PHRASES: Final = {
-    "membership:remove": "{} removed from the cluster",
-    "restart-storm": "{} restarting repeatedly",
-    "silence": "silent connection of {}",
-    "power": "power failure on {}",
-    "restart:together": "graceful stop of {}",
-    "restart:rolling": "rolling restart of {}",
-}
-"""Faults whose names alone do not say what happened."""
 
 
 class _Harm(IntEnum):
@@ -74,7 +65,7 @@ class Applied(NamedTuple):
     def _harm(self) -> _Harm:
         if self.has_lost_files:
             return _Harm.LOST_FILES
-        effects = effects_of_kind(self.kind, is_own=self.shadows_built_in)
+        effects = fault_kind(self.kind, is_own=self.shadows_built_in)
         if self.is_unseen or effects.only_slows or self.plan.get("mode") in ("slow", "hang"):
             return _Harm.NOTHING
         if effects.harms_files:
@@ -103,8 +94,8 @@ class Applied(NamedTuple):
             to = f" to {','.join(map(str, towards))}" if isinstance(towards, list) else ""
             role = self.plan.get("role") if self.plan.get("targets") == "all" else None
             nodes = role or ",".join(self.targets)
-            phrase = _PHRASES.get(f"{self.kind}{mode}")
-            if nodes and phrase and not self.shadows_built_in:
+            phrases = fault_kind(self.kind, is_own=self.shadows_built_in).phrases
+            if nodes and (phrase := phrases.get(mode[1:] or None)):
                 return phrase.format(nodes)
             return f"{self.kind}{mode} {nodes}{to}".strip()
         if len(grudge) == 1 or sides_text(grudge, self.targets):
@@ -296,7 +287,7 @@ def _before_failing(
 ) -> str | None:
     """Name the fault after which nodes never served again, or else the last one that hit them."""
     stops = _stops(faults, nodes, FOREVER)
-    stops += [fault for fault in faults if fault.kind == "silence" and not fault.is_unseen]
+    stops += [one for one in faults if fault_kind(one.kind).is_permanent and not one.is_unseen]
     if not stops:
         return None
     stops.sort(key=lambda fault: fault.start_ns)

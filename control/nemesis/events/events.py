@@ -17,10 +17,6 @@ from labrys.control.nemesis.aimed import AimedOptions
 from labrys.control.nemesis.disks import layer
 from labrys.control.nemesis.package import Options, deal
 
-KINDS: Final = ("kill", "power", "pause", "answers", "restart", "reset", "disk")
-"""The faults for which labrys chooses events, unless their options name some."""
-WAITING_KINDS: Final = (*KINDS, "partition", "delay", "loss", "bandwidth", "clock")
-"""The faults that can wait for events. Other plans may use the same fields in their own way."""
 TIME, REQUEST, ACK, LOG, FILE = "time", "request", "ack", "log", "file"
 SEND, UNFLUSHED, STALL, MAINTENANCE = "send", "unflushed", "stall", "maintenance"
 CALL, REPLY = "call", "reply"

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from typing import Any, ClassVar, Final
+from typing import Any, ClassVar, Final, Protocol, runtime_checkable
 
 from labrys.checkers.op import Op
 from labrys.control.environments.base import Environment
@@ -23,6 +23,14 @@ from labrys.control.systems.base import KeepsData, System
 _PLACE_CHARS_MAX: Final = 200
 
 
+@runtime_checkable
+class SeesEvents(Protocol):
+    """An environment that reports the events of its nodes itself, as the simulator does."""
+
+    def watches(self, system: System) -> dict[str, Watch]:
+        """Return a watch for each event that can be seen on these nodes."""
+
+
 class WaitingFault(FaultPackage):
     """A fault whose plan may name an event on its targets."""
 
@@ -35,7 +43,7 @@ class WaitingFault(FaultPackage):
         super().__init__(env, system, options)
         self.event_options = events.options_among(options)
         self._asked = events.asked({"at": self.event_options.at})
-        self.watches = self._make_watches()
+        self.watches = env.watches(system) if isinstance(env, SeesEvents) else self._real_watches()
         self._waiting: Watch | None = None
         self._sighting: Sighting | None = None
         """The event at which the fault is being applied, if it has come."""
@@ -98,8 +106,8 @@ class WaitingFault(FaultPackage):
     def see(self, op: Op, *, is_write: bool) -> None:
         self.watches[REQUEST].see(op, is_write=is_write)
 
-    def _make_watches(self) -> dict[str, Watch]:
-        """Return a watch for each event that can be seen on these nodes."""
+    def _real_watches(self) -> dict[str, Watch]:
+        """Return a watch for each event that can be seen on real nodes."""
         return {
             REQUEST: RequestWatch(self.system),
             ACK: AckWatch(self.system),

@@ -1,10 +1,11 @@
 """Kills: the process is gone at once, the machine and its disk stay."""
 
+from collections.abc import Sequence
 from typing import ClassVar
 
 from labrys.control.environments.base import on_nodes
 from labrys.control.environments.process import State
-from labrys.control.nemesis.events.events import EventOptions
+from labrys.control.nemesis.events.events import ACK, FILE, STALL, TIME, EventOptions
 from labrys.control.nemesis.process.crash import CrashFault
 
 
@@ -30,6 +31,7 @@ class Kill(CrashFault):
     hurt_state = State.DEAD
     hurt_word = "killed"
     options_type: ClassVar[type[EventOptions]] = _KillOptions
+    _mix: ClassVar[Sequence[str]] = (TIME, FILE, FILE, FILE, ACK, STALL)
 
     @property
     def in_first_start(self) -> bool:

@@ -21,7 +21,7 @@ from labrys.control.errors import UsageError
 from labrys.control.nemesis.disks import layer, volume
 from labrys.control.nemesis.disks import losses as _losses
 from labrys.control.nemesis.disks.layer import Layer
-from labrys.control.nemesis.events.events import EventOptions
+from labrys.control.nemesis.events.events import ACK, FILE, TIME, UNFLUSHED, EventOptions
 from labrys.control.nemesis.package import Outcome, Planned, each
 from labrys.control.nemesis.process.crash import CrashFault
 from labrys.control.systems.base import DataSystem, KeepsData
@@ -76,6 +76,7 @@ class Power(CrashFault):
     evidence = "process state, disk activity and the number of bytes lost"
     cure_word = "starting the database"
     options_type = PowerOptions
+    _mix = (TIME, FILE, ACK, UNFLUSHED)
     hurt_state = State.DEAD
     hurt_word = "lost power"
     needs: ClassVar[frozenset[str]] = frozenset({layer.NEED})

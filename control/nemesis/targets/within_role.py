@@ -1,7 +1,8 @@
 """Faults that need peers which run the same program. With roles they stay within one."""
 
-from typing import Any, Final
+from typing import Any
 
+from labrys.checkers.fault_kinds import fault_kind
 from labrys.control.environments.base import Environment
 from labrys.control.nemesis.faults.upgrade import OPTION, Upgrade
 from labrys.control.nemesis.package import FaultPackage
@@ -9,13 +10,11 @@ from labrys.control.systems.base import System
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.control.systems.roles.stack import Stack, classes_of
 
-_KINDS: Final = ("corrupt", "leadership", "membership", "upgrade")
-
 
 def role_for(package: type[FaultPackage], system: type) -> str | None:
     """Return the first role that supports such a fault; None if it goes to all nodes."""
     classes = classes_of(system)
-    if not classes or package.kind not in _KINDS:
+    if not classes or not fault_kind(package.kind).stays_in_role:
         return None
     supporting = [role for role, its in classes.items() if _supports(its, package)]
     spared = package.spared(system)

@@ -8,6 +8,7 @@ from typing import Any, Final
 import msgspec
 
 from labrys.checkers.fault import FaultEvent
+from labrys.checkers.fault_kinds import fault_kind
 from labrys.checkers.history import HEAL, MAIN, PHASE
 from labrys.checkers.op import NEMESIS, Op
 from labrys.checkers.support.fault_effects import COMMAND
@@ -98,7 +99,7 @@ def check_plan(faults: Sequence[PlannedFault], time_limit_s: float) -> None:
 
 def _of_event(fault: PlannedFault) -> dict[str, Any]:
     """Return the plan of a fault, if it is one that may name an event."""
-    return (fault.plan or {}) if fault.kind in events.WAITING_KINDS else {}
+    return (fault.plan or {}) if fault_kind(fault.kind).can_wait else {}
 
 
 def options_of(faults: Sequence[PlannedFault]) -> dict[str, dict[str, Any]]:

@@ -19,10 +19,10 @@ from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers.fault_kinds import fault_kind
 from labrys.checkers.history import DEAD, PHASE
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.run.stats import OK_MIN
-from labrys.control.nemesis.events import events as _events
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.timing.progress import Progress
 from labrys.workloads.generator import (
@@ -269,7 +269,7 @@ class Pace:
     def has_shown(self, package: FaultPackage) -> bool:
         """Whether a kind has taken effect, and has fallen at each event that was asked for."""
         if (kind := package.kind) not in self._owed:
-            plans = (package.plan(n, "") for n in range(_DRAWS) if kind in _events.WAITING_KINDS)
+            plans = (package.plan(n, "") for n in range(_DRAWS) if fault_kind(kind).can_wait)
             self._owed[kind] = {None, *(one.get("at") for one in plans if not one.get("optional"))}
         return all((kind, event) in self._seen for event in self._owed[kind])
 

@@ -10,9 +10,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import count
 from typing import Any, Final
 
-from labrys.checkers.support.fault_effects import Effects, effects_of_kind
+from labrys.checkers.fault_kinds import FaultKind, fault_kind
 from labrys.control.base.node_names import by_role
-from labrys.control.nemesis.events.events import PLAN_FIELDS, WAITING_KINDS, without_event
+from labrys.control.nemesis.events.events import PLAN_FIELDS, without_event
 from labrys.control.nemesis.faults.own import OwnFault
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.targets.nodes import LEADER
@@ -151,7 +151,7 @@ class MixedRounds(TakingTurns):
             return plan
         drawn = (package.plan(number, f"{seed}/{turn}") for number in range(_DRAWS))
         aimed = next((each for each in drawn if each.get("targets") == LEADER), plan)
-        if package.kind not in WAITING_KINDS:
+        if not fault_kind(package.kind).can_wait:
             return aimed
         event = {name: plan[name] for name in PLAN_FIELDS if name in plan}
         return without_event(aimed) | event
@@ -175,6 +175,6 @@ def loses_minority(package: FaultPackage, done: Mapping[str, Any]) -> bool:
     return is_loss and bool(lost) and all(2 * len(lost[role]) < len(roles[role]) for role in lost)
 
 
-def effects_of_package(package: FaultPackage) -> Effects:
+def effects_of_package(package: FaultPackage) -> FaultKind:
     """Return what the faults of a kind do to their targets."""
-    return effects_of_kind(package.kind, is_own=isinstance(package, OwnFault))
+    return fault_kind(package.kind, is_own=isinstance(package, OwnFault))

@@ -7,8 +7,8 @@ from typing import Final
 
 import msgspec
 
+from labrys.checkers.fault_kinds import KINDS
 from labrys.checkers.run.facts.notes import notes_of
-from labrys.checkers.support.fault_effects import EFFECTS
 from labrys.checkers.verdict import Verdict
 from labrys.control.base.secrets.masking import MARK, masked, masked_json, without, without_known
 from labrys.control.base.secrets.requests import Secrets
@@ -113,8 +113,8 @@ def _title(run: RunFiles, case: Case) -> str:
     system = str(run.results.system or run.spec.get("system") or run.path.name)
     title = f"{names([PurePath(system).name.partition('.py')[0]])}: {symptom(case)}"
     kinds = dict.fromkeys(fault.planned.kind for fault in case.faults)
-    if 0 < len(kinds) <= 2 and kinds.keys() <= EFFECTS.keys() and not case.omitted_faults:
-        return f"{title} after {' and '.join(EFFECTS[kind].noun for kind in kinds)}"
+    if 0 < len(kinds) <= 2 and kinds.keys() <= KINDS.keys() and not case.omitted_faults:
+        return f"{title} after {' and '.join(KINDS[kind].noun for kind in kinds)}"
     may_have_faults = kinds or run.notices or run.read_as is not None
     return title if may_have_faults else f"{title} without any fault"
 

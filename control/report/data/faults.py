@@ -4,6 +4,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from labrys.checkers.fault import FaultEvent, FaultStage, event_text
+from labrys.checkers.fault_kinds import fault_kind
 from labrys.control.nemesis.events import events as _events
 from labrys.control.report.labels import plan_text, value_text
 from labrys.control.report.schema import FaultData
@@ -37,7 +38,7 @@ class _Life:
     def see(self, event: FaultEvent, nodes: Sequence[str]) -> None:
         self.at.setdefault(event.stage, event.time // 1000)
         if event.plan and self.plan is None:
-            can_wait = event.kind in _events.WAITING_KINDS
+            can_wait = fault_kind(event.kind).can_wait
             waiting = {*_events.PLAN_FIELDS} - {"thread"} if can_wait else ()
             done = {name: value for name, value in event.plan.items() if name not in waiting}
             self.plan = plan_text(done, nodes)

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
-from labrys.checkers.support.fault_effects import effects_of_kind
+from labrys.checkers.fault_kinds import fault_kind
 from labrys.control.report.data.tracks import UNTOLD
 from labrys.control.report.schema import FaultData, RoleData, Track
 from labrys.control.store.files.roles import RoleChange
@@ -16,7 +16,7 @@ def recorded_tracks(
         return []
     is_asked = any(change.is_asked for change in changes)
     # A node that these faults hit cannot log that it has lost its role.
-    stops = [fault for fault in faults if effects_of_kind(fault.kind).keeps_process_down]
+    stops = [fault for fault in faults if fault_kind(fault.kind).keeps_process_down]
     tracks = []
     for node in nodes:
         own = [change for change in changes if change.node == node]

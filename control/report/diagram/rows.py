@@ -8,9 +8,9 @@ from typing import Final, NamedTuple
 import msgspec
 
 from labrys.checkers.fault import FaultEvent
+from labrys.checkers.fault_kinds import fault_kind
 from labrys.checkers.history import PHASE, History
 from labrys.checkers.op import Op, OpType
-from labrys.checkers.support.fault_effects import effects_of_kind
 from labrys.checkers.text import counted
 from labrys.control.nemesis.timing.moves import moves
 from labrys.control.report.data.faults import fault_lives
@@ -259,7 +259,7 @@ def _faults(ledger: Iterable[FaultEvent], nodes: Sequence[str]) -> Iterator[Span
         words = f"{fault.kind} of {', '.join(fault.targets)}" if fault.targets else fault.kind
         text = cut(one_line(f"{words}: {fault.plan}".rstrip(": ")))
         yield Span("fault", text, since_ns, until_ns, one_line(fault.evidence[:WHOLE_BYTES_MAX]))
-        effects = effects_of_kind(fault.kind)
+        effects = fault_kind(fault.kind)
         is_held = effects.halts_node and not effects.ends_process and fault.id not in of_threads
         for node in fault.targets if is_held else ():
             yield Span("held", node, since_ns, until_ns)

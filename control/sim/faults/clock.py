@@ -9,20 +9,14 @@ from typing import Any, Final
 from labrys.control.nemesis.faults import clock as real
 from labrys.control.sim.base_environment import simulated
 from labrys.control.sim.clock import Clock
-from labrys.control.sim.faults.at_events import InVirtualTime
-from labrys.control.sim.faults.shared import AlwaysAvailable
 from labrys.control.sim.simulator import SECOND_NS, World
 
 _WATCH_NS: Final = SECOND_NS // 20
 """How long to measure rates."""
 
 
-class SimClock(AlwaysAvailable, real.Clock, InVirtualTime):
+class SimClock(real.Clock):
     """Changes the clocks of the targets."""
-
-    mechanism = "the machine has its own clock"
-    evidence = "clock readings from the simulated process"
-    cure_word = "correcting the clocks"
 
     def environ(self, node: str) -> Mapping[str, str]:
         """Nothing to preload."""

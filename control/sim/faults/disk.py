@@ -6,13 +6,9 @@ from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.disks import volume
 from labrys.control.nemesis.disks.layer import Layer
-from labrys.control.nemesis.events.events import ACK, FILE, TIME, UNFLUSHED
-from labrys.control.nemesis.events.watches import Watch
 from labrys.control.nemesis.faults.disk import Disk, DiskOptions
 from labrys.control.nemesis.faults.power import Power, PowerOptions
 from labrys.control.sim.base_environment import simulated
-from labrys.control.sim.faults.at_events import InVirtualTime
-from labrys.control.sim.faults.shared import AlwaysAvailable, watches
 from labrys.control.sim.simulator import SECOND_NS
 from labrys.control.systems.base import DataSystem
 
@@ -71,22 +67,18 @@ class SimLayer(Layer):
         return self._env.home(node)
 
 
-class SimDiskFault(AlwaysAvailable, Disk, InVirtualTime):
+class SimDiskFault(Disk):
     """Injects errors into the disks of the targets."""
-
-    mechanism = "file operations that fail or wait"
 
     def __init__(self, env: Environment, system: DataSystem, options: DiskOptions) -> None:
         super().__init__(env, system, options)
         self._layer = SimLayer(env, system)
 
 
-class SimPower(AlwaysAvailable, Power):
+class SimPower(Power):
     """Cuts the power of machines, which lose their unflushed writes."""
 
-    mechanism = "the process and its unflushed writes are lost"
     default_names = volume.POSIX
-    _mix = (TIME, FILE, ACK, UNFLUSHED)
 
     def __init__(self, env: Environment, system: DataSystem, options: PowerOptions) -> None:
         super().__init__(env, system, options)
@@ -110,6 +102,3 @@ class SimPower(AlwaysAvailable, Power):
             machine._flush_set_up(with_data=self._flush_set_up)
             if self._given_expire_s is not None:
                 machine._write_back_every(round(self._given_expire_s * SECOND_NS))
-
-    def _make_watches(self) -> dict[str, Watch]:
-        return watches(self.env, self.system)

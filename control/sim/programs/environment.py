@@ -19,6 +19,7 @@ from labrys.control.environments.supervisor import Launch, Origin
 from labrys.control.environments.view.folders import Folders, gathered
 from labrys.control.environments.view.view import View, with_remark
 from labrys.control.errors import ClusterError
+from labrys.control.nemesis.events.events import REQUEST
 from labrys.control.nemesis.events.watches import Watch
 from labrys.control.sim.base_environment import BaseEnvironment, nodes_by_host
 from labrys.control.sim.kernel.tcp import CLIENTS, OwnNetwork
@@ -31,8 +32,10 @@ from labrys.control.sim.programs.machine import OwnMachine
 from labrys.control.sim.programs.variables import asked_for, named_by, packages_that_read_variables
 from labrys.control.sim.programs.watches import watches
 from labrys.control.sim.programs.zygote import PLACE, SYSTEM, lent_zygote, one_core
+from labrys.control.sim.request_watch import SimRequestWatch
 from labrys.control.sim.simulator import World
 from labrys.control.sim.supervisor import SimSupervisor
+from labrys.control.systems.base import KeepsData, System
 from labrys.control.systems.clients.command_client import first_command
 from labrys.control.systems.install import packages
 from labrys.control.systems.install.checksums import file_hash
@@ -209,9 +212,10 @@ class OwnEnvironment(BaseEnvironment[OwnMachine]):
         """Make the files of a node durable."""
         self.machines[node].files.flush_all()
 
-    def _watches(self, *, has_data: bool) -> dict[str, Watch]:
-        """Return what waits for the events of the programs, by event."""
-        return watches(self.world, self.machines, has_data=has_data)
+    def watches(self, system: System) -> dict[str, Watch]:
+        """Return a watch for each event of the programs, and for requests."""
+        of_programs = watches(self.world, self.machines, has_data=isinstance(system, KeepsData))
+        return of_programs | {REQUEST: SimRequestWatch(self.world, system)}
 
     def upload(self, node: str, files: Mapping[str, bytes]) -> None:
         """See `Environment`. Raises ClusterError for a path that leads out of the run's files."""

@@ -3,11 +3,11 @@
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import Final
 
+from labrys.checkers.fault_kinds import fault_kind
 from labrys.checkers.run.messages import FLOOD
 from labrys.control.sim.base_stage import BaseStage
-from labrys.control.sim.faults.registry import SIM_FAULTS
+from labrys.control.sim.faults.variants import VARIANTS
 from labrys.control.sim.programs.environment import OwnEnvironment
 from labrys.control.sim.programs.guest_choice import Guests, Native
 from labrys.control.sim.programs.machine import OwnMachine
@@ -17,9 +17,6 @@ from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, native_fields
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems.roles.stack import parts_of
-
-_SIGNALLING: Final = frozenset({"restart", "upgrade"})
-"""The faults that need signal handlers to run, which only the native kernel can do."""
 
 
 class OwnStage(BaseStage):
@@ -44,7 +41,7 @@ class OwnStage(BaseStage):
         )
         self.env = self.own_env = self._environment(scenario, system_file(spec.system).parent)
         self.system = scenario.construct(system, self.env)
-        self.packages = scenario.faults_on(self.system, SIM_FAULTS)
+        self.packages = scenario.faults_on(self.system, VARIANTS)
         self._stop = _stop
         for machine in self.own_env.machines.values():
             machine.on_flood = partial(self._end_flood, machine)
@@ -68,7 +65,7 @@ class OwnStage(BaseStage):
     def take_over(self, scenario: Scenario, run: RunDirectory) -> None:
         """Continue as the backend of another run, whose set-up would have been the same."""
         self.guests.take_over(scenario.spec, run.path, for_nodes=_has_native_nodes(scenario.spec))
-        self.packages = scenario.faults_on(self.system, SIM_FAULTS)
+        self.packages = scenario.faults_on(self.system, VARIANTS)
         self._note_start()
         self.own_env.started_at = self.started_at
         for part in parts_of(self.system):
@@ -112,4 +109,6 @@ class OwnStage(BaseStage):
 
 def _has_native_nodes(spec: Spec) -> bool:
     """Whether even Python programs get the native kernel."""
-    return bool(native_fields(spec)) or not _SIGNALLING.isdisjoint(spec.fault_kinds)
+    return bool(native_fields(spec)) or any(
+        fault_kind(kind).needs_signals for kind in spec.fault_kinds
+    )

@@ -41,7 +41,7 @@ class SimEnvironment(BaseEnvironment[Machine]):
         return "python3"
 
     def run(self, node: str, script: str, *, timeout_s: float = 10.0) -> Output:
-        """Only the node itself runs on a simulated machine: see `sim.faults.registry`."""
+        """Only the node itself runs on a simulated machine."""
         raise InternalError(
             f"{node}: a simulated machine cannot run scripts: {script.strip()[:200]!r}"
         )

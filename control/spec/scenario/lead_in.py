@@ -10,14 +10,13 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 from msgspec.structs import replace
 
+from labrys.checkers.fault_kinds import KINDS
+
 if TYPE_CHECKING:
     from labrys.control.spec.spec import Spec
     from labrys.workloads.generator.operation_plan import PlannedOperation
 
-PASSIVE_KINDS: Final = frozenset(
-    {"kill", "restart", "answers", "pause", "partition", "reset", "disk", "delay", "loss", "clock"}
-)
-"""Simulated nodes notice nothing of these kinds until a fault begins."""
+PASSIVE_KINDS: Final = frozenset(name for name, kind in KINDS.items() if kind.is_passive)
 _POWER: Final = "power"
 """It prepares the disks, so tests share a lead-in only if they agree in its options."""
 

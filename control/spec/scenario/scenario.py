@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -13,7 +13,6 @@ from labrys.control.clients.router import is_stateless
 from labrys.control.environments.backends import Backend, backend_for
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.faults.own import OwnFault
 from labrys.control.nemesis.nemesis import build_packages, packages_for
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.spec.compose import contents
@@ -226,10 +225,9 @@ class Scenario:
         return system
 
     def faults_on(
-        self, system: ProcessSystem, kinds: Mapping[str, type[FaultPackage]] | None = None
+        self, system: ProcessSystem, variants: Iterable[type[FaultPackage]] = ()
     ) -> tuple[FaultPackage, ...]:
-        """Construct the faults of the test. A simulator has classes of its own for the `kinds`."""
-        usual = packages_for(self.spec.system)
-        own = {kind: each for kind, each in usual.items() if issubclass(each, OwnFault)}
-        classes = {**(kinds or usual), **own}
+        """Construct the faults of the test. A simulator's `variants` replace their base classes."""
+        classes = dict(packages_for(self.spec.system))
+        classes |= {each.kind: each for each in variants if issubclass(each, classes[each.kind])}
         return build_packages(self.spec.fault_options, system.env, system, classes)

@@ -5,7 +5,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from labrys.checkers.support.fault_effects import effects_of_kind
+from labrys.checkers.fault_kinds import fault_kind
 from labrys.checkers.verdict import Verdict, combine
 from labrys.control.environments.backends import backend_of
 from labrys.control.spec.project.tested import some
@@ -80,7 +80,7 @@ def can_measure(key: str, spec: Spec) -> bool:
         return False  # It may have only a few operations.
     if key == "max_failover_s":
         kinds = spec.fault_kinds
-        can_depose = "partition" in kinds or any(effects_of_kind(k).halts_node for k in kinds)
+        can_depose = "partition" in kinds or any(fault_kind(k).halts_node for k in kinds)
         return spec.nodes > 2 and can_depose
     return key != "max_recovery_s" or bool(spec.fault_kinds)
 

@@ -3,12 +3,13 @@
 import msgspec
 import pytest
 
+from labrys.control.environments.backends import SIM_RAFTKV
 from labrys.control.hunt.strategies.draw import WORKLOAD_OPTIONS
 from labrys.control.hunt.strategies.steady import NODES, OPERATIONS_MAX, TIMES
 from labrys.control.hunt.strategies.subject import ROUTINE
 from labrys.control.hunt.swarm import vary
+from labrys.control.nemesis.nemesis import PACKAGES
 from labrys.control.nemesis.timing.schedule import Rounds, Timetable
-from labrys.control.sim.raftkv.stage import SIM_PACKAGES
 from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import resolve
 from labrys.control.systems.builtin.raftkv_swarm import LIMITS, SYSTEM_OPTIONS
@@ -78,8 +79,9 @@ def test_only_a_few_seeds_can_lose_old_data_and_the_files_of_the_set_up():
 def test_every_choice_comes_up_and_can_be_run() -> None:
     drawn = [vary(PLAIN, seed, ()) for seed in range(300)]
     assert {spec.nodes for spec in drawn} == {*NODES}
-    assert {kind for spec in drawn for kind in spec.fault_kinds} == {*SIM_PACKAGES} - {*ROUTINE} - {
-        "restart"
+    assert {kind for spec in drawn for kind in spec.fault_kinds} == {*PACKAGES} - {
+        *SIM_RAFTKV.refused_faults,
+        *ROUTINE,
     }
     assert all(spec.fault_kinds for spec in drawn)
     assert any("snapshot-entries" in spec.system_options for spec in drawn)

@@ -7,15 +7,17 @@ from tests.control.sim.sim_rig import running
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
+from labrys.checkers.fault_kinds import KINDS, RANKED, USUAL
 from labrys.checkers.history import History
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.run.coverage import FaultCoverage
-from labrys.checkers.support.fault_effects import EFFECTS, effects_of, effects_of_kind
+from labrys.checkers.support.fault_effects import effects_of
 from labrys.checkers.verdict import Cause
 from labrys.control.judging.demands import demands_of
+from labrys.control.nemesis.events.waiting import WaitingFault
 from labrys.control.nemesis.faults.own import package_of
 from labrys.control.nemesis.ledger import Ledger, read_ledger
-from labrys.control.nemesis.nemesis import Nemesis, packages_for
+from labrys.control.nemesis.nemesis import Nemesis, packages_for, parse_faults
 from labrys.control.nemesis.package import Outcome
 from labrys.control.spec.spec import resolve
 from labrys.control.systems.user_code.own_fault import Fault
@@ -24,8 +26,20 @@ NODES = ["n1", "n2", "n3"]
 SECOND_NS = 10**9
 
 
-def test_every_built_in_kind_has_a_row():
-    assert EFFECTS.keys() == packages_for("raftkv").keys()
+@pytest.mark.parametrize("name", KINDS)
+def test_the_row_of_a_kind_agrees_with_its_class(name):
+    row, package = KINDS[name], packages_for("raftkv")[name]
+    assert package.kind == name
+    assert row.can_wait == issubclass(package, WaitingFault)
+    assert row.can_wait or not row.waits_by_default
+    assert row.cause_rank or not row.is_usual
+    assert row.at_other_end in (None, *USUAL)
+    parse_faults({name: row.swap_options}, NODES, {name: package})
+
+
+def test_the_ranks_that_name_failures_keep_their_order():
+    released = "kill restart answers pause partition reset silence power disk clock age delay"
+    assert (*released.split(), "loss", "flap") == RANKED
 
 
 def recorded(package, plan, path):
@@ -52,7 +66,7 @@ def test_an_own_fault_has_no_known_effects_whatever_its_name(tmp_path):
     with running() as rig:
         package = Reload(rig.stage.env, rig.system, Reload.options_type())
         events = recorded(package, {"targets": "all", "nodes": NODES}, tmp_path)
-    assert {effects_of(event) for event in events} == {effects_of_kind("restart", is_own=True)}
+    assert {effects_of(event).noun for event in events} == {"the fault restart"}
     assert not effects_of(events[0]).ends_process
     assert effects_of(FaultEvent(1, FaultStage.PLANNED, 0, "restart")).ends_process
 

@@ -10,10 +10,9 @@ from typing import Any, Final
 
 import pytest
 
+from labrys.control.environments.backends import SIM_RAFTKV
 from labrys.control.nemesis.nemesis import PACKAGES
 from labrys.control.report.data.build import report_data
-from labrys.control.sim.faults.registry import SIM_FAULTS
-from labrys.control.sim.raftkv.stage import SIM_PACKAGES
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.store.run_files import read_run
 
@@ -42,7 +41,7 @@ for seed in map(int, sys.argv[2:]):
 
 def _begin(folder: Path, hash_seed: str, seeds: range) -> "subprocess.Popen[bytes]":
     folder.mkdir()
-    kinds = ",".join(SIM_PACKAGES)
+    kinds = ",".join(kind for kind in PACKAGES if kind not in SIM_RAFTKV.refused_faults)
     return subprocess.Popen(
         [sys.executable, "-c", _MANY, kinds, *map(str, seeds)],
         cwd=folder,
@@ -165,9 +164,8 @@ def test_what_cannot_be_simulated_is_refused_by_name(folder: Path) -> None:
 
 
 def test_every_kind_of_fault_can_be_simulated() -> None:
-    assert PACKAGES.keys() == SIM_FAULTS.keys()
     left_out = {"answers", "fragment", "silence", "upgrade", "age"}
-    assert SIM_FAULTS.keys() - SIM_PACKAGES.keys() == left_out, (
+    assert SIM_RAFTKV.refused_faults.keys() == left_out, (
         "raftkv has no TCP connections, it has one version, and its timers ignore clocks"
     )
     assert all(package.is_offered("sim") for package in PACKAGES.values())

@@ -5,6 +5,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from random import Random
 from typing import Any, Final
 
+from labrys.checkers.fault_kinds import fault_kind
 from labrys.control.base.node_names import by_role, role_of
 from labrys.control.nemesis.events import events
 from labrys.control.nemesis.events.waiting import WaitingFault
@@ -94,7 +95,7 @@ class Aiming:
             return drawn if among is None else None
         event = {name: drawn[name] for name in events.PLAN_FIELDS if name in drawn}
         chosen = single[self.least_tried((kind,), dict.fromkeys(single, 1))]
-        return events.without_event(chosen) | event if kind in events.WAITING_KINDS else chosen
+        return events.without_event(chosen) | event if fault_kind(kind).can_wait else chosen
 
     def at_request(
         self, package: FaultPackage, plan: Plan, within_s: float, *, is_lean: bool
@@ -104,7 +105,9 @@ class Aiming:
         If the load `is_lean`, the fault has to choose its place within the first requests.
         """
         nodes = nodes_of(package, plan) or package.env.nodes
-        if package.kind not in events.KINDS or not (possible := free_events(package, nodes)):
+        if not fault_kind(package.kind).waits_by_default or not (
+            possible := free_events(package, nodes)
+        ):
             return plan
         weights = _EVENT_WEIGHTS.get(package.kind, _USUAL_WEIGHTS)
         weights = {event: weight for event, weight in weights.items() if event in possible}

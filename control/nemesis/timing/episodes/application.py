@@ -14,6 +14,7 @@ import math
 from collections.abc import Collection, Generator, Iterator, Mapping, Sequence
 from typing import Final
 
+from labrys.checkers.fault_kinds import fault_kind
 from labrys.checkers.op import Op
 from labrys.control.base.node_names import by_role, role_of
 from labrys.control.nemesis.at_event import EventFault
@@ -48,16 +49,12 @@ _CRASH_HOLDS_S: Final = ((0.02, 0.2), (0.1, 0.5), (0.5, 2.5))
 """The same for crashes, which have done most of their harm at once."""
 _STALLS_S: Final = (35.0, 12.0, 65.0)
 """Long faults outlast the usual timeouts and locks of 5, 10, 30 and 60 s."""
-_STALLING: Final = ("pause", "partition", "answers")
 _LONG_EVERY: Final = 12
-"""After the first one on each dependency, one in this many of those faults is long."""
+"""After the first one on each dependency, one in this many faults that stall callers is long."""
 _HOLD_MIN_S: Final = 0.2
 """The time limit shortens no fault to less than this."""
 _REST: Final = 3
 """In a run that lasts until its time limit: how much longer than an outage the rest after it is."""
-_LAST_KINDS: Final = ("freeze", "oom", "restart-storm", "silence", "disk", "clock", "age")
-"""These come last, in this order. The first three add little to pauses and kills, and the effects
-of the others can outlast their episodes."""
 _RACE_EVERY: Final = 4
 _RACE_S: Final = 0.2
 """For each round, the races get the operations that would begin in this time at the full rate."""
@@ -143,9 +140,7 @@ class ApplicationRounds(TakingTurns):
         """Yield the kind of fault of each round."""
         kinds, rounds = self._kinds(), self._timetable.rounds or 0
         planned = [next(kinds) for _ in range(rounds)]
-        yield from sorted(
-            planned, key=lambda each: each.kind in _LAST_KINDS and 1 + _LAST_KINDS.index(each.kind)
-        )
+        yield from sorted(planned, key=lambda each: fault_kind(each.kind).lateness)
         yield from kinds
 
     def _episode(self, package: FaultPackage) -> Steps:
@@ -316,13 +311,16 @@ class ApplicationRounds(TakingTurns):
         if nodes[0] in self._workers():
             return False
         is_dependency = role_of(nodes[0]) in self._dependencies
-        is_given = package.kind in _STALLING and package.hold_s is not None
+        is_given = fault_kind(package.kind).stalls_callers and package.hold_s is not None
         return is_long or is_given or (package.kind == "kill" and is_dependency)
 
     def _long_hold_s(self, package: FaultPackage, role: str) -> float | None:
         """Return the length of a fault that is to outlast timeouts, if it is its turn."""
         is_free = self._timetable.rounds and not (package.hold_s or package.interval_s)
-        is_stall, is_dependency = package.kind in _STALLING, role in self._dependencies
+        is_stall, is_dependency = (
+            fault_kind(package.kind).stalls_callers,
+            role in self._dependencies,
+        )
         if not (is_free and (is_stall or (package.kind == "kill" and is_dependency))):
             return None
         is_wanted = self._load.can_overload and (is_dependency or not self._dependencies)

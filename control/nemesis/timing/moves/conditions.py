@@ -10,6 +10,7 @@ from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers.fault_kinds import fault_kind
 from labrys.control.base.node_names import role_of
 from labrys.control.nemesis.disks import fuse
 from labrys.control.nemesis.events import events
@@ -99,7 +100,7 @@ def plan_of(
     given = given_options(package) | condition.options
     options = msgspec.convert(msgspec.to_builtins(given), package.options_type)
     plan = type(package)(package.env, package.system, options).plan(draw, package.kind)
-    if package.kind in events.WAITING_KINDS and "at" not in given:
+    if fault_kind(package.kind).can_wait and "at" not in given:
         plan = events.without_event(plan)
     role = role_of(nodes[0])
     is_reached = nodes[0] in package.env.nodes and plan.get("role", role) == role

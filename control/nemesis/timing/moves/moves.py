@@ -23,6 +23,7 @@ from typing import Any, Final
 import msgspec
 from msgspec.structs import replace
 
+from labrys.checkers.fault_kinds import fault_kind
 from labrys.checkers.op import NEMESIS, Op
 from labrys.control.base.choices import check_choice
 from labrys.control.errors import UsageError
@@ -202,7 +203,7 @@ def decided_option(faults: Collection[str]) -> str | None:
         for name in options or ():
             if name in _DECIDED.get(kind, ()):
                 return f"{kind}: {name}"
-        if kind in events.WAITING_KINDS and events.asked(options) and not options.get("optional"):
+        if fault_kind(kind).can_wait and events.asked(options) and not options.get("optional"):
             return f"{kind}: at"
     return None
 

@@ -17,9 +17,7 @@ from labrys.control.nemesis.faults.delay import Delay
 from labrys.control.nemesis.faults.disk import Disk
 from labrys.control.nemesis.faults.power import Power
 from labrys.control.nemesis.faults.reset import Reset
-from labrys.control.nemesis.nemesis import ALL, PACKAGES
-from labrys.control.sim.faults.registry import SIM_FAULTS
-from labrys.control.sim.raftkv.stage import SIM_PACKAGES
+from labrys.control.nemesis.nemesis import PACKAGES
 
 ONLY_SIMULATED = ("age", "fragment")
 
@@ -93,13 +91,10 @@ def test_environment_that_is_not_there_says_why_once_for_all_its_faults(
 
 
 def test_the_simulation_needs_no_trying(capsys: pytest.CaptureFixture[str]) -> None:
-    assert {*SIM_PACKAGES} == {*ALL, "restart"}
     assert fault_support.print_table("sim", as_json=False) == 0
     lines = printed(capsys)[1 : 1 + len(PACKAGES)]
-    assert [line.split()[:2] for line in lines] == [
-        [kind, "yes" if kind in SIM_FAULTS else "NO"] for kind in PACKAGES
-    ]
-    assert not any("iptables" in line for line in lines if line.split()[0] in SIM_FAULTS)
+    assert [line.split()[:2] for line in lines] == [[kind, "yes"] for kind in PACKAGES]
+    assert not any("iptables" in line for line in lines)
 
 
 @pytest.mark.integration(needs=("netns", "fuse"))

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from tests.whole_runs import labrys
 
 from labrys.checkers.fault import FaultEvent, FaultStage
-from labrys.checkers.support.fault_effects import EFFECTS
+from labrys.checkers.fault_kinds import KINDS
 from labrys.checkers.verdict import Finding
 from labrys.control.base.transcript.probes import needed_for_set_up
 from labrys.control.base.transcript.traffic import Exchange
@@ -44,11 +44,11 @@ def steps(event, leaders=N2_LEADS, machines=Namespaces):
     return [*Steps(case, Shell({}, machines(NODES))).blocks()][1:]
 
 
-@pytest.mark.parametrize("kind", [*sorted(EFFECTS.keys() - {"age"}), "compact"])
+@pytest.mark.parametrize("kind", [*sorted(KINDS.keys() - {"age"}), "compact"])
 def test_every_kind_of_fault_names_the_role_of_its_target(kind):
     first = steps(planned(kind))[0]
     assert "the leader (n2)" in first
-    assert ("own fault" in first) is (kind not in EFFECTS)
+    assert ("own fault" in first) is (kind not in KINDS)
 
 
 @pytest.mark.parametrize(

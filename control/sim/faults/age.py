@@ -1,32 +1,19 @@
-"""Routine operation in the simulation: deployments, and the passing of time."""
+"""The passing of time in the simulation."""
 
 from typing import Final
 
 from labrys.checkers.op import Op
 from labrys.control.environments.base import Environment
-from labrys.control.nemesis.events.watches import Watch
 from labrys.control.nemesis.faults.age import STEPS_MAX, UNTIL_TIMER, Age, AgeOptions
-from labrys.control.nemesis.faults.restart import Restart
 from labrys.control.nemesis.package import Outcome, Planned
 from labrys.control.sim.aging.passage import Passage
 from labrys.control.sim.aging.traffic import Traffic
 from labrys.control.sim.base_environment import simulated
-from labrys.control.sim.faults.shared import watches
 from labrys.control.sim.simulator import SECOND_NS
 from labrys.control.systems.base import System
 from labrys.workloads.promises.steering import Steering
 
 _HOUR_NS: Final = 3600 * SECOND_NS
-
-
-class SimRestart(Restart):
-    """Stops the process gracefully."""
-
-    def _make_watches(self) -> dict[str, Watch]:
-        return watches(self.env, self.system)
-
-    def _has_disks(self) -> bool:
-        return False
 
 
 class SimAge(Age):
