@@ -14,6 +14,7 @@ LOWEST := $(VENV)/lowest
 # Tests that use the dependencies: the viewer, drivers, SSH, specs, stored runs and the node.
 LOWEST_TESTS ?= --tier test --tier integration tests/control/viewer tests/control/systems/builtin \
 	tests/control/systems/test_json_client.py tests/control/environments/ssh tests/control/spec \
+	tests/control/scenario \
 	tests/control/experiments/test_run_command.py tests/released tests/checkers/formats/test_formats.py \
 	tests/checkers/test_history.py tests/node/test_http.py tests/node/test_storage.py \
 	tests/control/maelstrom/test_router.py tests/control/cli/test_help.py

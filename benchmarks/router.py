@@ -17,9 +17,9 @@ from typing import Any, Final
 
 from labrys.checkers.history import PHASE
 from labrys.checkers.op import Op
-from labrys.control.base.interruption import Interruption
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec.spec import resolve
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import resolve
 
 _CASES: Final = (
     {
@@ -92,9 +92,7 @@ def measured(case: dict[str, Any], seconds: float, folder: Path) -> bool:
             clock = time.pthread_getcpuclockid(router.ident or 0)
             marks.append((time.clock_gettime(clock), time.process_time()))
 
-    results = run_test(
-        spec, folder, interruption=Interruption(), say=lambda line: None, watch=watch, draw=False
-    ).results.as_dict()
+    results = run_test(spec, folder, RunOptions(watch=watch, draw=False)).results.as_dict()
     if results["verdict"] != "valid":
         checks = [each["summary"] for each in results["checkers"].values()]
         print(f"{spec.nodes} nodes: {results['verdict']}: {results['errors'] or checks}")

@@ -22,7 +22,6 @@ from typing import Any, Final
 import yaml
 from benchmarks.native import open_counter
 
-from labrys.control.base.interruption import Interruption
 from labrys.control.cli.spec_options import key_values
 from labrys.control.errors import UsageError
 from labrys.control.experiments.replay.replay import difference_between
@@ -30,6 +29,7 @@ from labrys.control.hunt.swarm import vary
 from labrys.control.hunt.trial import MOVES_MAX
 from labrys.control.report.terminal.text import reason
 from labrys.control.run.lifecycle import run_test
+from labrys.control.run.options import RunOptions
 from labrys.control.store.files.digests import read_digests
 from labrys.control.suite.every_workload import trial_of_any
 
@@ -49,10 +49,8 @@ def _pairs(options: argparse.Namespace) -> bool:
     counter = open_counter()
     for seed in range(options.seed, options.seed + options.seeds):
         with TemporaryDirectory(prefix="labrys-pair-") as folder:
-            run = partial(run_test, trial.spec_of(seed), Path(folder), say=lambda line: None)
-            first, second = (
-                run(interruption=Interruption(), draw=False, moves=MOVES_MAX) for _ in range(2)
-            )
+            how = RunOptions(draw=False, moves=MOVES_MAX)
+            first, second = (run_test(trial.spec_of(seed), Path(folder), how) for _ in range(2))
             lives, difference = (
                 read_digests(first.run.path),
                 difference_between(first.run, second.run),

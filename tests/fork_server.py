@@ -34,7 +34,7 @@ MAY_BE_FORKED = "# This program may be forked from a process that has imported l
 _LABRYS = str(Path(sys.executable).with_name("labrys"))
 _READ_AT_START = re.compile(r"PYTHON|LD_|LC_|LANG")
 _IMPORTED = """
-    cli.main  cli.stored_runs.export  cli.stored_runs.inspect_runs  experiments.replay.replay
+    cli.main  cli.stored_runs.export  cli.stored_runs.show  experiments.replay.replay
     experiments.shrinking.command  experiments.single  hunt.command  judging.offline.check
     report.data.build  run.lifecycle  sim.programs.stage  sim.raftkv.stage  suite.flags
     suite.running  systems.builtin.raftkv
@@ -154,7 +154,7 @@ def pin_seeds(origin: str) -> None:
     A short run is inconclusive with a few seeds, so a test without `--seed` would be flaky.
     """
     _seeds.seed(origin)
-    for name in ("spec.spec", "suite.running"):
+    for name in ("scenario.resolve", "suite.running"):
         module = importlib.import_module(f"labrys.control.{name}")
         module.secrets = SimpleNamespace(randbelow=_seeds.randrange)
 

@@ -49,7 +49,7 @@ def history(run: str, runs_dir: Path, as_json: bool, **filters: Any) -> None:
     Example:  labrys history latest --key k7 --from 11.5 --to 12.5
               labrys history -1 --around 1219
     """
-    from labrys.control.cli.stored_runs.inspect_runs import print_history, print_ops
+    from labrys.control.cli.stored_runs.history import print_history, print_ops
 
     if file := history_file(run, filters):
         recorded = file.history()

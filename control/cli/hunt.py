@@ -103,8 +103,8 @@ def hunt(
     from labrys.control.hunt.strategies.table import random_lap_start
     from labrys.control.hunt.swarm import vary
     from labrys.control.hunt.trial import Trial
+    from labrys.control.scenario.resolve import resolve
     from labrys.control.spec.duration import parse_duration
-    from labrys.control.spec.spec import resolve
 
     if cluster is not None and jobs is not None:
         raise UsageError(
@@ -160,8 +160,8 @@ def hunt(
 
 def _with_defaults(fields: dict[str, Any], *, to_stderr: bool) -> dict[str, Any]:
     """Add the defaults of the project, except for where its nodes run. Raises UsageError."""
+    from labrys.control.scenario.spec_file import read_project_defaults
     from labrys.control.spec.project.defaults import defaults_for, defaults_line
-    from labrys.control.spec.spec import read_project_defaults
 
     where, defaults = read_project_defaults()
     added = defaults_for({"env": "sim", **fields}, defaults)

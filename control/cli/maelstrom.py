@@ -395,7 +395,7 @@ def _clients(text: str, nodes: int | None) -> tuple[int | None, int]:
 
 
 def _key_values(options: Mapping[str, Any]) -> list[str]:
-    from labrys.control.spec.faults_notation import in_one_line
+    from labrys.control.spec.yaml_file import in_one_line
 
     return [f"{key}={in_one_line(value)}" for key, value in options.items() if value is not None]
 

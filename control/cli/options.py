@@ -80,7 +80,7 @@ def core_count() -> int:
 
 def parse_hosts(text: str | None) -> list[str]:
     """Return the hosts in the value of `--hosts`. Raises UsageError."""
-    from labrys.control.spec.scenario.placement import check_hosts
+    from labrys.control.scenario.placement import check_hosts
 
     hosts = [word.strip() for word in text.split(",")] if text is not None else []
     check_hosts(hosts)

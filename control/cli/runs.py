@@ -25,6 +25,6 @@ def runs(runs_dir: Path, limit: int, as_json: bool) -> None:
     Example:  labrys runs
               labrys runs --limit 5 --json
     """
-    from labrys.control.cli.stored_runs.inspect_runs import list_runs
+    from labrys.control.cli.stored_runs.listing import list_runs
 
     list_runs(runs_dir, limit=limit, as_json=as_json)

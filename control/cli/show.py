@@ -25,7 +25,7 @@ def show(run: str, runs_dir: Path, as_json: bool, **how: Any) -> None:
               labrys show history.edn --model cas-register
               labrys show client-*.csv --join --model kv
     """
-    from labrys.control.cli.stored_runs.inspect_runs import show_file, show_run
+    from labrys.control.cli.stored_runs.show import show_file, show_run
 
     if file := history_file(run, how):
         show_file(file.as_run(), as_json=as_json)

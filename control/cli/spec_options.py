@@ -353,8 +353,8 @@ def spec_options(command: F) -> F:
 
 def _with_origin(problem: str, given: Mapping[str, Any]) -> str:
     """Return the error with its file and line, unless it is about a flag. Raises UsageError."""
+    from labrys.control.scenario.roles import parse_roles
     from labrys.control.spec.project.origins import with_origin
-    from labrys.control.spec.scenario.roles import parse_roles
 
     flags = {
         name: value
@@ -399,7 +399,7 @@ def spec_fields(
     **flags: Any,
 ) -> dict[str, Any]:
     """Return the fields of the spec that the file and the flags set; flags override the file."""
-    from labrys.control.spec.spec import read_spec
+    from labrys.control.scenario.spec_file import read_spec
 
     merged = {
         "workload_options": key_values(options, "--option", "values=small"),
@@ -409,7 +409,7 @@ def spec_fields(
     replaced |= {"compose": compose} if compose else {}
     fields = read_spec(spec_file, replaced=replaced) if spec_file else {}
     if roles is not None:
-        from labrys.control.spec.scenario.roles import parse_roles
+        from labrys.control.scenario.roles import parse_roles
 
         fields["roles"] = fields.get("roles", {}) | parse_roles(roles)
         fields.pop("nodes", None)
@@ -432,11 +432,11 @@ def spec_fields(
 
         fields["faults"] = parse_faults_notation(faults, "--faults")
     if fault_plan is not None:
-        from labrys.control.store.plans import read_plan
+        from labrys.control.scenario.plans import read_plan
 
         fields["fault_plan"] = read_plan(fault_plan, runs_dir)
     if operations is not None:
-        from labrys.control.store.plans import read_operations
+        from labrys.control.scenario.plans import read_operations
 
         fields["operations"] = read_operations(operations, runs_dir)
     return fields

@@ -106,7 +106,8 @@ def test(
         left_out: list[str] = []
         specs = specs_of_all(fields, left_out.append)
         return run_all_and_print(specs, runs_dir, left_out, as_json=as_json)
-    from labrys.control.spec.spec import Spec, resolve
+    from labrys.control.scenario.resolve import resolve
+    from labrys.control.spec.spec import Spec
 
     spec = resolve(fields)
     if "workload" not in fields and spec.workload != Spec().workload:
@@ -134,8 +135,8 @@ def test(
 
 def with_project_defaults(fields: dict[str, Any], *, to_stderr: bool) -> dict[str, Any]:
     """Add what this project sets and nobody else did, and say so."""
+    from labrys.control.scenario.spec_file import read_project_defaults
     from labrys.control.spec.project.defaults import defaults_for, defaults_line
-    from labrys.control.spec.spec import read_project_defaults
 
     where, defaults = read_project_defaults()
     if added := defaults_for(fields, defaults):

@@ -27,8 +27,10 @@ from labrys.control.judging.failures.triage import Judgement
 from labrys.control.report.labels import one_line
 from labrys.control.report.terminal import text
 from labrys.control.run.deployment.turn import Turn
-from labrys.control.run.lifecycle import Outcome, run_test
-from labrys.control.spec.spec import Spec, fetch_for
+from labrys.control.run.lifecycle import run_test
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import fetch_for
+from labrys.control.spec.spec import Spec
 from labrys.control.store.figures import Figures, figures_of
 from labrys.control.store.run_directory import RESULTS, RunDirectory
 
@@ -101,8 +103,10 @@ class Forked:
         self._spec = spec
         self._runs_dir = runs_dir
         self._began_s = time.monotonic()
-        play = partial(run_test, draw=draw, to_the_end=to_the_end, preload_s=preload_s, turn=turn)
-        run = partial(_child, play, spec, runs_dir, keep, searches)
+        options = RunOptions(
+            keep=keep, draw=draw, to_the_end=to_the_end, preload_s=preload_s, turn=turn
+        )
+        run = partial(_child, spec, runs_dir, options, searches)
         self._process = Child(run, when_orphaned=signal.SIGTERM)
         self.reader = self._process.pipe
         self._interruptions = 0
@@ -166,10 +170,9 @@ def _keep(verdict: Verdict) -> bool:
 
 
 def _child(
-    play: Callable[..., Outcome],
     spec: Spec,
     runs_dir: Path,
-    keep: Callable[[Verdict], bool],
+    options: RunOptions,
     searches: bool,
     pipe: PipeEnd,
     interruption: Interruption,
@@ -183,7 +186,9 @@ def _child(
             from labrys.control.environments.netns import enter
 
             enter()  # from here on this is another process, inside
-        ended = _run(spec, runs_dir, keep, searches, interruption, play)
+        ended = _run(
+            spec, runs_dir, msgspec.structs.replace(options, interruption=interruption), searches
+        )
     except Interrupted:
         why = "interrupted before the run began"
         ended = Ended(Verdict.UNKNOWN, why, why, interrupted=True)
@@ -196,15 +201,9 @@ def _child(
     pipe.send(ended)
 
 
-def _run(
-    spec: Spec,
-    runs_dir: Path,
-    keep: Callable[[Verdict], bool],
-    searches: bool,
-    interruption: Interruption,
-    play: Callable[..., Outcome],
-) -> Ended:
-    outcome = play(spec, runs_dir, interruption=interruption, say=lambda line: None, keep=keep)
+def _run(spec: Spec, runs_dir: Path, options: RunOptions, searches: bool) -> Ended:
+    interruption, keep = options.interruption, options.keep or (lambda verdict: True)
+    outcome = run_test(spec, runs_dir, options)
     remarks: list[str] = []
     hidden: dict[str, str] = {}
     if searches:

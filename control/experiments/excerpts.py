@@ -15,11 +15,12 @@ from labrys.control.experiments import times
 from labrys.control.nemesis.events import events
 from labrys.control.nemesis.events.events import DURING, JOB, REQUEST, is_in_first_start
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.nemesis.timing.fault_plan import PlannedFault, at_their_places
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.nemesis.timing.fault_plan import at_their_places
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 from labrys.control.store.run_directory import RunDirectory
-from labrys.workloads.generator.operation_plan import PlannedOperation
+from labrys.workloads.planned_operation import PlannedOperation
 
 _SUSPECTS_MAX: Final = 2
 _MARGIN_S: Final = 0.5

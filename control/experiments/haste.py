@@ -14,7 +14,8 @@ from labrys.checkers.verdict import Finding
 from labrys.control.experiments.moments import main_began_s
 from labrys.control.judging.rules.remarks import remarks_in
 from labrys.control.run.final.marked_checks import has_background_work
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.stored import spec_of
 from labrys.control.store.run_directory import RunDirectory
 
 _SOON_S: Final = 5.0
@@ -41,7 +42,7 @@ def is_half_made(run: RunDirectory, finding: Finding) -> bool:
 
     A run checks such an object only after the wait for late changes, but a hasty try at once.
     """
-    scenario = Scenario.of(run.spec())
+    scenario = Scenario.of(spec_of(run))
     promise = scenario.declared.promise
     if promise is None or finding.key is None or has_background_work(scenario.system, promise):
         return False

@@ -23,9 +23,11 @@ from labrys.control.experiments.listed import with_listed_steps
 from labrys.control.experiments.sightings import first_finding
 from labrys.control.judging.failures.names import Failure
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.nemesis.timing.fault_plan import PlannedFault, at_their_places
+from labrys.control.nemesis.timing.fault_plan import at_their_places
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
+from labrys.control.scenario.plans import moves_in, planned
+from labrys.control.scenario.stored import spec_of
 from labrys.control.spec.spec import Spec
-from labrys.control.store.plans import moves_in, planned
 from labrys.control.store.run_directory import RunDirectory
 
 _LOADED_TIMES: Final = 4
@@ -54,7 +56,7 @@ def short_tests(run: RunDirectory, failure: Failure) -> list[Spec]:
     found = first_finding(failure, run, run.stored_results())
     assert found is not None, "the run shows its failure"
     finding, shown_s = found[0], found[1].ended_s
-    if (spec := run.spec()).moves is not None:
+    if (spec := spec_of(run)).moves is not None:
         played = [each.move for each in moves_in(run) if each.at_s <= shown_s]
         return [replace(spec, moves=played[-count:]) for count in _MOVES if played]
     tests = run.read(lambda path: [*_Surroundings(run, LongHistory(path), finding, shown_s)])

@@ -6,13 +6,20 @@ import msgspec
 from msgspec.structs import replace
 
 from labrys.control.environments.backends import backend_for, backend_of
-from labrys.control.nemesis.timing.moves.conditions import NEWCOMER
-from labrys.control.nemesis.timing.moves.moves import OTHER, Move
-from labrys.control.spec.spec import Spec, native_fields, resolve
-from labrys.control.store.plans import PlayedMove, faults_in, moves_in, operations_in, time_limit_of
+from labrys.control.nemesis.timing.moves.moves import NEWCOMER, OTHER, Move
+from labrys.control.scenario.plans import (
+    PlayedMove,
+    faults_in,
+    moves_in,
+    operations_in,
+    time_limit_of,
+)
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.stored import spec_of
+from labrys.control.spec.spec import Spec, native_fields
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems.registry import find_system
-from labrys.workloads.generator.operation_plan import PlannedOperation
+from labrys.workloads.planned_operation import PlannedOperation
 
 
 def with_listed_steps(run: RunDirectory, operations: list[PlannedOperation] | None = None) -> Spec:
@@ -23,7 +30,7 @@ def with_listed_steps(run: RunDirectory, operations: list[PlannedOperation] | No
     """
     default = Spec()
     return replace(
-        run.spec(),
+        spec_of(run),
         faults=[],
         fault_plan=faults_in(run),
         operations=operations_in(run) if operations is None else operations,
@@ -45,7 +52,7 @@ def with_played_moves(run: RunDirectory, env: str) -> Spec | None:
 
     Raises UsageError for any other part of the test that `env` does not have.
     """
-    spec = run.spec()
+    spec = spec_of(run)
     backend = backend_for(env, spec.system, find_system(spec.system))
     if spec.moves is None or not (backend.is_simulated or backend.has_gates):
         return None

@@ -10,8 +10,10 @@ from labrys.checkers.checker import Limits
 from labrys.control.base.interruption import Interruption
 from labrys.control.run.branches.branches import Branches
 from labrys.control.run.lifecycle import Outcome, run_test
-from labrys.control.spec.scenario import set_up
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario import set_up
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.stored import spec_of
 from labrys.control.spec.spec import Spec
 from labrys.control.store.files.digests import DIGESTS
 from labrys.control.store.run_directory import RunDirectory
@@ -49,7 +51,7 @@ class Player:
         is_judged: bool = True,
         moves: int = Limits().moves,
     ) -> Outcome:
-        """Run a test without drawing its report; see `run_test`.
+        """Run a test without drawing its report; see `RunOptions`.
 
         `link` will point to the run directory. The final reads are broken off after `final_s`,
         and a run that `is_hasty` cuts its long waits short.
@@ -57,17 +59,18 @@ class Player:
         return run_test(
             spec,
             self._runs_dir,
-            interruption=interruption,
-            say=lambda line: None,
-            keep=lambda verdict: True,
-            draw=False,
-            to_the_end=to_the_end,
-            moves=moves,
-            made=(lambda path: None) if link is None else link.symlink_to,
-            branches=self._branches,
-            is_hasty=is_hasty,
-            is_judged=is_judged,
-            final_s=final_s,
+            RunOptions(
+                interruption=interruption,
+                keep=lambda verdict: True,
+                draw=False,
+                to_the_end=to_the_end,
+                moves=moves,
+                made=(lambda path: None) if link is None else link.symlink_to,
+                branches=self._branches,
+                is_hasty=is_hasty,
+                is_judged=is_judged,
+                final_s=final_s,
+            ),
         )
 
 
@@ -76,4 +79,4 @@ def with_set_up_of(run: RunDirectory, spec: Spec) -> Spec:
     has_native_nodes = (run.path / DIGESTS).exists()
     if not has_native_nodes or not Scenario.of(spec).backend.has_network:
         return spec
-    return replace(spec, setup_seed=set_up.seed_of(run.spec()))
+    return replace(spec, setup_seed=set_up.seed_of(spec_of(run)))

@@ -8,13 +8,14 @@ from labrys.checkers.promises.promise import WRITES, Kind, Promise
 from labrys.checkers.support.final_phases import FINAL_WRITES
 from labrys.checkers.verdict import Finding
 from labrys.checkers.wording import ended
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.stored import spec_of
 from labrys.control.store.run_directory import RunDirectory
 
 
 def promise_of(run: RunDirectory) -> Promise | None:
     """Return the promise of a run, or None if it has another kind of workload."""
-    return Scenario.of(run.spec()).declared.promise
+    return Scenario.of(spec_of(run)).declared.promise
 
 
 def needed_calls(promise: Promise, history: History, finding: Finding) -> set[int]:

@@ -30,6 +30,7 @@ from labrys.control.experiments.written import as_written, is_control
 from labrys.control.judging.failures.causes import can_show_as
 from labrys.control.judging.failures.names import Failure, findings_of, kinds_of
 from labrys.control.run.lifecycle import Outcome
+from labrys.control.scenario.stored import spec_of
 from labrys.control.spec.spec import Spec
 from labrys.control.store.run_directory import RunDirectory
 
@@ -157,7 +158,7 @@ class Runner:
         If another violation then ends the run before the failure shows, the run goes on to its end
         instead. Raises Over when stopped.
         """
-        is_whole = not self.is_cut and self.failed.spec().is_listed
+        is_whole = not self.is_cut and spec_of(self.failed).is_listed
         endings = [False] if self._to_the_end else []
         if not is_whole:
             endings.append(self._to_the_end)

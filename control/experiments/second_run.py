@@ -9,6 +9,7 @@ from labrys.control.base.temporary import temporary_folder
 from labrys.control.experiments.player import Player
 from labrys.control.experiments.replay.replay import difference_between
 from labrys.control.run.lifecycle import Outcome
+from labrys.control.scenario.stored import spec_of
 from labrys.control.store.files.digests import DIGESTS
 from labrys.control.store.run_directory import RunDirectory
 
@@ -54,5 +55,5 @@ def from_nothing(
     """Yield a temporary run of the same test, which has used no snapshot."""
     with temporary_folder("again") as folder:
         yield Player(folder, has_snapshots=False).play(
-            run.spec(), stop or Interruption(), to_the_end=to_the_end, is_judged=is_judged
+            spec_of(run), stop or Interruption(), to_the_end=to_the_end, is_judged=is_judged
         )

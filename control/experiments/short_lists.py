@@ -15,11 +15,12 @@ from labrys.checkers.history import HEAL, PHASE, History
 from labrys.control.experiments.moments import main_began_s
 from labrys.control.judging.live import Onlooker
 from labrys.control.nemesis.disks.volume import ALWAYS_TEAR, LOSE
-from labrys.control.nemesis.timing.moves import moves
-from labrys.control.nemesis.timing.moves.conditions import NEWCOMER
-from labrys.control.nemesis.timing.moves.moves import ANY_PLACE, AWAY, KILL, POWER, Move
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.store.plans import moves_in
+from labrys.control.nemesis.timing.moves import checks, moves
+from labrys.control.nemesis.timing.moves.marks import number_of
+from labrys.control.nemesis.timing.moves.moves import ANY_PLACE, AWAY, KILL, NEWCOMER, POWER, Move
+from labrys.control.scenario.plans import moves_in
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.stored import spec_of
 from labrys.control.store.run_directory import RunDirectory
 
 _NEAR: Final = 3
@@ -52,7 +53,7 @@ class Lead(NamedTuple):
 
         A run goes on for a while after a violation, until it is judged.
         """
-        scenario, history, played = Scenario.of(run.spec()), run.read_history(), moves_in(run)
+        scenario, history, played = Scenario.of(spec_of(run)), run.read_history(), moves_in(run)
         end = sum(each.at_s < ended_s for each in played)
         shown_in = _first_violation(scenario, history) if ops else None
         listed = [each.effective for each in played[: min(end, shown_in or end)]]
@@ -92,7 +93,7 @@ class Lead(NamedTuple):
         """Yield the last moves, after one that has the writes of all others and no fault."""
         for size in sizes:
             if size < len(self.played):
-                writes = min(sum(map(_entries, self.played[:-size])), moves.COUNT_MAX)
+                writes = min(sum(map(_entries, self.played[:-size])), checks.COUNT_MAX)
                 yield self._with_reads([Move(writes=writes), *self.played[-size:]]), 1
 
     def _with_reads(self, listed: list[Move]) -> list[Move]:
@@ -136,7 +137,7 @@ class Lead(NamedTuple):
         """The moves, with enough writes for each one to reach its crash without the others."""
         totals = accumulate(map(_entries, self.played))
         return [
-            replace(move, writes=min(total, moves.COUNT_MAX)) if move.until_file else move
+            replace(move, writes=min(total, checks.COUNT_MAX)) if move.until_file else move
             for move, total in zip(self.played, totals, strict=True)
         ]
 
@@ -156,12 +157,12 @@ def _first_violation(scenario: Scenario, history: History) -> int | None:
     onlooker = Onlooker(scenario.workload, scenario.options, None, lambda _: None, lambda _: None)
     number = 0
     for op in history.ops:
-        if not op.is_client and (moves.number_of(op) or op.f == PHASE):
+        if not op.is_client and (number_of(op) or op.f == PHASE):
             onlooker.look_now()
             if onlooker.violation is not None:
                 return max(number, 1)  # it may even have shown before the first move
             if op.value == HEAL:
                 break
-            number = moves.number_of(op) or 0
+            number = number_of(op) or 0
         onlooker.see(op)
     return None

@@ -14,11 +14,12 @@ from labrys.control.experiments.moments import shown_s
 from labrys.control.experiments.promises import needed_calls, promise_of
 from labrys.control.judging.failures.names import Failure, failures_of, findings_of
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.store.plans import operations_in
+from labrys.control.scenario.plans import operations_in
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.stored import spec_of
 from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
-from labrys.workloads.generator.operation_plan import PlannedOperation
+from labrys.workloads.planned_operation import PlannedOperation
 
 
 class Sighting(msgspec.Struct, frozen=True):
@@ -84,7 +85,7 @@ def _planned(
 
     One that followed the leader gets a worker of that node: without the others it would not.
     """
-    spec = run.spec()
+    spec = spec_of(run)
     scenario = Scenario.of(spec)
     is_read = scenario.workload.has_no_effect
     evidence: list[PlannedOperation] = []

@@ -21,9 +21,12 @@ from labrys.control.report.terminal import failed_set_up, text
 from labrys.control.report.terminal.progress import Heartbeat, without_routine
 from labrys.control.run.heal.leftovers import remove_leftovers
 from labrys.control.run.known_faults import obstacles_of_faults as _tried
+from labrys.control.scenario.rerun import rerun_command
+from labrys.control.scenario.resolve import fetch_for
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.timing import fault_options
 from labrys.control.spec.compose.file import cluster_of
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import Spec, fetch_for, rerun_command
+from labrys.control.spec.spec import Spec
 from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems.roles.stack import images_of
@@ -59,6 +62,7 @@ def run_and_print(
 
         enter()  # the parent process waits in here until the end; only the child inside returns
     from labrys.control.run.lifecycle import run_test
+    from labrys.control.run.options import RunOptions
 
     say(text.first_line(msgspec.to_builtins(spec)))
     saved_as = f"{runs_dir}/{spec.name}/latest/test.yaml"
@@ -70,11 +74,13 @@ def run_and_print(
         outcome = run_test(
             spec,
             runs_dir,
-            interruption=interruption,
-            say=notable if as_json else failed_set_up.leaving_error_to_verdict(notable),
-            watch=watch,
-            leave_cluster=leave_cluster,
-            to_the_end=to_the_end,
+            RunOptions(
+                interruption=interruption,
+                say=notable if as_json else failed_set_up.leaving_error_to_verdict(notable),
+                watch=watch,
+                leave_cluster=leave_cluster,
+                to_the_end=to_the_end,
+            ),
         )
         played(outcome.run, outcome.exit_code)
         if spec.regression:
@@ -137,7 +143,7 @@ def without_impossible(spec: Spec, say: Callable[[str], None]) -> Spec:
     Raises an error for a fault that was named and does not work.
     """
     if spec.faults != ALL:
-        assert_possible(spec.fault_options, spec.env, spec.system)
+        assert_possible(fault_options(spec), spec.env, spec.system)
         return spec
     here = possible(spec.fault_kinds, spec.env)[1] | _seen_to_fail(spec, say)
     system = Scenario.of(spec).deployed_system

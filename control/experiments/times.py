@@ -7,9 +7,9 @@ from typing import Final
 
 import msgspec
 
-from labrys.control.nemesis.timing.fault_plan import PlannedFault
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
 from labrys.control.spec.spec import Spec
-from labrys.workloads.generator.operation_plan import PlannedOperation
+from labrys.workloads.planned_operation import PlannedOperation
 
 HOLD_MIN_S: Final = 0.001
 

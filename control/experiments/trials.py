@@ -11,7 +11,8 @@ import msgspec
 
 from labrys.control.errors import UsageError
 from labrys.control.experiments.sightings import Sighting
-from labrys.control.spec.spec import Spec, resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.spec.spec import Spec
 
 Attempt = Callable[[Spec], Sighting | None]
 """Runs a test; returns the failure if it is the same, otherwise None."""

@@ -2,7 +2,8 @@
 
 import msgspec
 
-from labrys.control.spec.spec import Spec, resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.spec.spec import Spec
 
 
 def as_written(spec: Spec) -> Spec:

@@ -10,13 +10,15 @@ from labrys.control.nemesis.faults.answers import Answers
 from labrys.control.nemesis.nemesis import KINDS
 from labrys.control.nemesis.network.rule_fault import RuleFault
 from labrys.control.nemesis.timing.moves.moves import UNFLUSHED
+from labrys.control.scenario.timing import fault_options
 from labrys.control.spec.spec import Spec
 from labrys.workloads.booleans import as_boolean
 
 
 def demands_of(spec: Spec, promise: Promise | None) -> Demands:
     """Return the demands of a test whose client makes this promise, or none."""
-    given = spec.fault_options if isinstance(spec.fault_options, Mapping) else {}
+    faults = fault_options(spec)
+    given = faults if isinstance(faults, Mapping) else {}
     options = {kind: each or {} for kind, each in given.items()}
     optional = {kind for kind, each in options.items() if as_boolean(each.get("optional"))}
     # Work in the background can depend on the nodes without any request, as through files.

@@ -10,7 +10,7 @@ from labrys.checkers.run.agreement import Agreement
 from labrys.checkers.run.raft_log import RaftLog
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.judging.judge import judge_history, main_checker
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 
 HISTORY: Final = "history"

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from labrys.control.errors import ClusterError
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 from labrys.workloads.client import DefiniteError, IndefiniteError
 from labrys.workloads.lines.envelope import Messenger
 from labrys.workloads.maelstrom.client import ask

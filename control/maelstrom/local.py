@@ -33,8 +33,8 @@ from labrys.control.maelstrom.launch import with_streams
 from labrys.control.maelstrom.pipes import Pipes
 from labrys.control.maelstrom.router import Router
 from labrys.control.nemesis.network.net import Counters, Rule
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.sim.simulator import MS_NS, World
-from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.store.files.trace import Kind
 from labrys.control.systems.builtin.maelstrom import PROCESS, settings_of
 from labrys.workloads.lines.envelope import Body

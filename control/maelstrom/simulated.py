@@ -16,6 +16,7 @@ from labrys.control.errors import MachineError
 from labrys.control.maelstrom.first_requests import first_requests_of
 from labrys.control.maelstrom.launch import with_streams
 from labrys.control.maelstrom.router import Router
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.sim.base_stage import BaseStage
 from labrys.control.sim.faults.variants import VARIANTS
 from labrys.control.sim.native.guest import NativeGuest
@@ -25,7 +26,6 @@ from labrys.control.sim.programs.environment import OwnEnvironment
 from labrys.control.sim.programs.guest_choice import Guests
 from labrys.control.sim.programs.machine import OwnMachine
 from labrys.control.sim.simulator import SECOND_NS, Signal
-from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.systems.builtin.maelstrom import settings_of
 from labrys.workloads.lines.envelope import Body
 

@@ -8,13 +8,8 @@ from labrys.control.moves.injector import Injector
 from labrys.control.nemesis.events import events
 from labrys.control.nemesis.events.background import BACKGROUND
 from labrys.control.nemesis.timing.moves import conditions
-from labrys.control.nemesis.timing.moves.conditions import (
-    LEADERSHIP,
-    MEMBERSHIP,
-    RESTART,
-    Condition,
-)
-from labrys.control.nemesis.timing.moves.moves import Move
+from labrys.control.nemesis.timing.moves.conditions import LEADERSHIP, MEMBERSHIP, RESTART
+from labrys.control.nemesis.timing.moves.moves import Condition, Move
 
 
 class Held:

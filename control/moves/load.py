@@ -18,8 +18,8 @@ from labrys.control.clients.interpreter import completed, past_deadline
 from labrys.control.clients.worker import ByClient
 from labrys.control.moves.latency import Latency
 from labrys.control.moves.nodes import SECOND_NS, Nodes
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.scenario.timing import workload_operations
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.timing import workload_operations
 from labrys.workloads import generator
 from labrys.workloads.builtin.append import APPEND
 from labrys.workloads.client import Client, UnavailableError

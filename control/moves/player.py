@@ -29,10 +29,11 @@ from labrys.control.nemesis.network import grudge
 from labrys.control.nemesis.timing.moves import conditions, moves
 from labrys.control.nemesis.timing.moves.conditions import LEADERSHIP, MEMBERSHIP
 from labrys.control.nemesis.timing.moves.drawn_moves import move_with
+from labrys.control.nemesis.timing.moves.marks import mark_of
 from labrys.control.nemesis.timing.moves.moves import KILL, PARTITION, PAUSE, POWER, STEP, Move
 from labrys.control.nemesis.timing.rounds import EXTRA_ROUNDS
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.scenario.timing import Moves
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.timing import Moves
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.workloads.generator import mark
 from labrys.workloads.generator.context import Context
@@ -156,7 +157,7 @@ class Player:
         leader = stop.node if stop is not None and stop.event == STEP else self._leader
         pivot = crashed or self._pivot(move, leader)
         self._recovered = crashed or self._recovered
-        self._record(replace(moves.mark_of(faults.move, move), time=self._world.now_ns))
+        self._record(replace(mark_of(faults.move, move), time=self._world.now_ns))
         if move.restart not in (None, KILL) and not crashed:
             self._nodes.expect_power_failure(pivot)
         self._nodes.hold()
@@ -380,10 +381,10 @@ class Player:
         majority = self._majority
         followers = [node for node in majority if node != leader]
         found = {
-            conditions.LEADER: [node for node in self._members if node == leader],
-            conditions.NEWCOMER: majority[1 : grudge.majority(len(self._members))],
-            conditions.FOLLOWERS: followers[: (len(self._members) - 1) // 2],
-            conditions.ALL: [*self._members],
+            moves.LEADER: [node for node in self._members if node == leader],
+            moves.NEWCOMER: majority[1 : grudge.majority(len(self._members))],
+            moves.FOLLOWERS: followers[: (len(self._members) - 1) // 2],
+            moves.ALL: [*self._members],
         }
         return found.get(target) or majority[:1]
 

@@ -21,8 +21,7 @@ from labrys.control.moves.nodes import Nodes, Process
 from labrys.control.nemesis.disks.places import without_numbers
 from labrys.control.nemesis.events import events
 from labrys.control.nemesis.events.passed import Passed
-from labrys.control.nemesis.timing.moves.conditions import PIVOT
-from labrys.control.nemesis.timing.moves.moves import OTHER, STEP, UNFLUSHED, Move
+from labrys.control.nemesis.timing.moves.moves import OTHER, PIVOT, STEP, UNFLUSHED, Move
 
 EXCHANGE_LATENCIES: Final = 6
 """The silence, in latencies, after which the next step begins a new exchange."""

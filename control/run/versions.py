@@ -10,6 +10,7 @@ from typing import Final
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.base.fingerprint import fingerprint
+from labrys.control.scenario.stored import files_now, spec_of
 from labrys.control.spec.project.tested import Tested, read_tested
 from labrys.control.store.provenance.record import record_of
 from labrys.control.store.run_directory import RunDirectory
@@ -74,7 +75,7 @@ def changed_here(run: RunDirectory) -> list[str]:
     """Return what differs from a run now, as far as that shows without another one."""
     own: list[str] = []
     if (old := read_tested(run.path)) is not None:
-        own += _of_tested(old, record_of(run.path, run.spec(), run.files_now().values()))
+        own += _of_tested(old, record_of(run.path, spec_of(run), files_now(run).values()))
     was = _without_nodes(run.stored_results().versions)
     return [*own, *_of_versions(was, versions())]
 

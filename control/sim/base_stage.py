@@ -16,12 +16,12 @@ from labrys.control.clients.worker import Crew
 from labrys.control.environments.base import Environment, side_by_side
 from labrys.control.nemesis.faults.age import Age
 from labrys.control.report.terminal.progress import Routine
+from labrys.control.scenario import set_up
 from labrys.control.sim.base_environment import simulated
 from labrys.control.sim.clock import EPOCH_MS
 from labrys.control.sim.fence import fenced
 from labrys.control.sim.simulator import SECOND_NS, World
 from labrys.control.sim.worker_pool import GreenletCrew
-from labrys.control.spec.scenario import set_up
 from labrys.control.spec.spec import Spec
 from labrys.reaching import REACHED
 

@@ -9,30 +9,13 @@ from contextlib import suppress
 from typing import Any, Final
 
 import msgspec
-import yaml
 
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.aimed import TargetedFault
 from labrys.control.nemesis.nemesis import ALL, PACKAGES
-from labrys.control.spec.yaml_file import yaml_value
+from labrys.control.spec.yaml_file import in_one_line, yaml_value
 
 _OPTIONS_OF_WORDS: Final = ("targets", "modes", "at")
-
-# The C version is six times as fast, which matters for lists of thousands of operations.
-_SafeDumper: Any = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
-
-
-class _Dumper(_SafeDumper):  # type: ignore[misc]
-    """Escapes line breaks within a text, which YAML would write as line breaks."""
-
-    def represent_text(self, text: str) -> yaml.Node:
-        """Return the node for a text."""
-        style = None if len(text.splitlines()) < 2 and text == text.strip() else '"'
-        node: yaml.Node = self.represent_scalar("tag:yaml.org,2002:str", text, style=style)
-        return node
-
-
-_Dumper.add_representer(str, _Dumper.represent_text)
 
 
 def parse_faults_notation(text: str, where: str) -> Any:
@@ -105,10 +88,3 @@ def faults_notation(faults: list[str] | dict[str, dict[str, Any]]) -> str:
 def _choices_of(kind: str) -> str:
     """Return the option that follows a kind after the colon; users' own faults have targets."""
     return PACKAGES[kind].choices if kind in PACKAGES else TargetedFault.choices
-
-
-def in_one_line(value: Any) -> str:
-    """Return `value` as YAML without a line break."""
-    # In a list, because after a single word YAML writes a line that ends the document.
-    text = yaml.dump([value], Dumper=_Dumper, default_flow_style=True, sort_keys=False, width=2**30)
-    return str(text).strip()[1:-1]

@@ -236,3 +236,27 @@ def _assert_distinct(node: yaml.MappingNode) -> None:
 
 def _problem(text: str, node: yaml.Node) -> yaml.YAMLError:
     return yaml.composer.ComposerError(None, None, text, node.start_mark)
+
+
+# The C version is six times as fast, which matters for lists of thousands of operations.
+_SafeDumper: Any = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
+
+
+class _Dumper(_SafeDumper):  # type: ignore[misc]
+    """Escapes line breaks within a text, which YAML would write as line breaks."""
+
+    def represent_text(self, text: str) -> yaml.Node:
+        """Return the node for a text."""
+        style = None if len(text.splitlines()) < 2 and text == text.strip() else '"'
+        node: yaml.Node = self.represent_scalar("tag:yaml.org,2002:str", text, style=style)
+        return node
+
+
+_Dumper.add_representer(str, _Dumper.represent_text)
+
+
+def in_one_line(value: Any) -> str:
+    """Return `value` as YAML without a line break."""
+    # In a list, because after a single word YAML writes a line that ends the document.
+    text = yaml.dump([value], Dumper=_Dumper, default_flow_style=True, sort_keys=False, width=2**30)
+    return str(text).strip()[1:-1]

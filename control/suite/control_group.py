@@ -15,8 +15,9 @@ from labrys.control.environments import registry as environments
 from labrys.control.errors import EXIT_INTERRUPTED, UsageError
 from labrys.control.experiments.attempt import Ended, run_forked
 from labrys.control.experiments.single import without_impossible
-from labrys.control.spec.faults_notation import in_one_line
-from labrys.control.spec.spec import Spec, resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.spec.spec import Spec
+from labrys.control.spec.yaml_file import in_one_line
 
 _CONVINCING: Final = 0.05
 _JUDGED: Final = (Verdict.VALID, Verdict.INVALID)

@@ -20,6 +20,7 @@ from labrys.control.hunt.strategies.draw import LAP
 from labrys.control.hunt.trial import Hunted
 from labrys.control.judging.failures.causes import stored_causes
 from labrys.control.judging.failures.names import named_reason
+from labrys.control.scenario.stored import spec_of
 from labrys.control.spec.project.secret_options import fields_without_secrets
 from labrys.control.spec.spec import stream
 from labrys.control.store.run_directory import REGRESSION, REPORT, RunDirectory, write_atomically
@@ -180,7 +181,7 @@ class Hunting:
         if hunted.path is None:
             return result
         run = Path(hunted.path)
-        spec, path = RunDirectory(run).spec(), os.path.relpath(run, self._folder.resolve())
+        spec, path = spec_of(RunDirectory(run)), os.path.relpath(run, self._folder.resolve())
         result = msgspec.structs.replace(
             result,
             nodes=spec.nodes,

@@ -10,7 +10,8 @@ from typing import Any
 import msgspec
 
 from labrys.control.errors import MachineError, UsageError
-from labrys.control.store.run_directory import REPORT, RunDirectory, fresh_run_folder
+from labrys.control.store.new_run import fresh_run_folder
+from labrys.control.store.run_directory import REPORT, RunDirectory
 from labrys.control.suite.cells import Cell
 from labrys.control.suite.flags import parse_shard
 from labrys.control.suite.plan import Run, still_owed

@@ -12,7 +12,7 @@ from labrys.control.run.deployment.clients import Clients, Clockwork
 from labrys.control.run.final.final_phase import FinalClients
 from labrys.control.run.final.recap import Recap
 from labrys.control.run.steps.stop import Stop
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.spec import stream
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.testing.nodes import Nodes

@@ -14,7 +14,8 @@ from benchmarks.published.__main__ import prove
 from benchmarks.published._catalogue import HERE, catalogue, copy_aside_programs
 from benchmarks.published._hunts import search
 
-from labrys.control.spec.spec import read_spec, resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.spec_file import read_spec
 
 TUNING, ASIDE = catalogue(aside=False), catalogue(aside=True)
 BUGS = {bug.number: bug for bug in (*TUNING, *ASIDE)}

@@ -7,7 +7,7 @@ from benchmarks._measuring.without import PARTS, left_out
 
 from labrys.control.hunt.strategies.subject import Subject
 from labrys.control.hunt.strategies.table import seeds_until_each
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 SYSTEM = Path(__file__).parents[1] / "control/sim/episodes/migrating.py"
 

@@ -4,7 +4,7 @@ import pytest
 from tests.matrix.table import marks_of
 
 from labrys.control.environments.process import State
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.testing.nodes import StagedNodes
 

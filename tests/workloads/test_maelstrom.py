@@ -15,14 +15,16 @@ from labrys.checkers.verdict import CheckResult, Verdict, combine
 from labrys.control.errors import ClusterError, UsageError
 from labrys.control.judging.live import Onlooker
 from labrys.control.maelstrom.first_requests import send_first_requests
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import Spec, resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.spec.spec import Spec
 from labrys.workloads import generator as gen
 from labrys.workloads.client import DefiniteError, IndefiniteError, completion_of_error
-from labrys.workloads.generator.operation_plan import PlannedOperation, check_operations
+from labrys.workloads.generator.operation_plan import check_operations
 from labrys.workloads.generator.simulate import simulate
 from labrys.workloads.maelstrom.registry import MAELSTROM
 from labrys.workloads.maelstrom.sets import Topology, neighbours
+from labrys.workloads.planned_operation import PlannedOperation
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.workload import parse_options
 

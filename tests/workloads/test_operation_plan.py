@@ -10,13 +10,9 @@ from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.workloads import generator as gen
 from labrys.workloads.generator import PENDING, Pending
 from labrys.workloads.generator.context import context
-from labrys.workloads.generator.operation_plan import (
-    PlannedOperation,
-    check_operations,
-    operations_of,
-    play,
-)
+from labrys.workloads.generator.operation_plan import check_operations, operations_of, play
 from labrys.workloads.generator.simulate import System, always, simulate
+from labrys.workloads.planned_operation import PlannedOperation
 from labrys.workloads.registry import WORKLOADS
 
 

@@ -17,7 +17,6 @@ from labrys.checkers.op import Op, OpType
 from labrys.checkers.responses.calls import Call
 from labrys.checkers.responses.calls_file import read_with_calls
 from labrys.checkers.verdict import Verdict
-from labrys.control.base.interruption import Interruption
 from labrys.control.clients.guarded import GuardedClient
 from labrys.control.clients.interpreter import Interpreter
 from labrys.control.clients.worker import ByClient
@@ -25,9 +24,10 @@ from labrys.control.judging.long.long_run import judge_long
 from labrys.control.judging.offline.check import check_paths
 from labrys.control.judging.offline.check_file import check_file
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import resolve
-from labrys.control.store.run_directory import Recorder
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.store.recorder import Recorder
 from labrys.workloads.builtin.counter import COUNTER
 from labrys.workloads.client import DefiniteError, RefusedError
 from labrys.workloads.generator import clients, template
@@ -218,13 +218,7 @@ def test_bank_is_checked_at_the_level_that_the_system_declares(fields, checker):
 @pytest.mark.integration
 def test_run_whose_calls_are_gone_is_not_valid(tmp_path):
     spec = {"env": "sim", "seed": 1, "nodes": 3, "workload": "counter", "faults": []}
-    outcome = run_test(
-        resolve(spec | {"time_limit": 0.3}),
-        tmp_path,
-        interruption=Interruption(),
-        say=lambda line: None,
-        draw=False,
-    )
+    outcome = run_test(resolve(spec | {"time_limit": 0.3}), tmp_path, RunOptions(draw=False))
     paths = [str(outcome.run.path)]
     assert outcome.results.checkers["responses"].verdict == "valid"
     assert check_paths(paths, tmp_path, reading(), as_json=True) == 0

@@ -13,21 +13,10 @@ from labrys.checkers.history import HEAL, MAIN, PHASE
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.workloads.generator.context import Context, mask_of
 from labrys.workloads.generator.core import PENDING, Generator, Pending, Step
+from labrys.workloads.planned_operation import PlannedOperation
 from labrys.workloads.workload import Workload
 
 SECONDS_MAX: Final = 1e6
-
-
-class PlannedOperation(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
-    """One operation of the list. Times are in seconds since the main phase began."""
-
-    at_s: float
-    worker: int
-    """The worker, counted from 0: worker i talks to node i modulo the number of nodes, and does one
-    operation after the other."""
-    f: str
-    key: str | None = None
-    value: Any = None
 
 
 def check_operations(

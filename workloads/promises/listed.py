@@ -23,7 +23,7 @@ from labrys.checkers.promises.promise import KEY, Kind
 from labrys.checkers.text import json_text
 from labrys.workloads.generator import PENDING, Generator, Pending
 from labrys.workloads.generator.context import Context
-from labrys.workloads.generator.operation_plan import PlannedOperation
+from labrys.workloads.planned_operation import PlannedOperation
 from labrys.workloads.promises.marks import Mark
 
 _AS: Final = "as"

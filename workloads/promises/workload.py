@@ -18,7 +18,8 @@ from labrys.checkers.promises.promise import READS, WRITES, Kind, Promise, Promi
 from labrys.workloads import option_error
 from labrys.workloads.client import DefiniteError
 from labrys.workloads.generator import Generator, template
-from labrys.workloads.generator.operation_plan import PlannedOperation, play
+from labrys.workloads.generator.operation_plan import play
+from labrys.workloads.planned_operation import PlannedOperation
 from labrys.workloads.promises.client import COUNTING, PromiseClient
 from labrys.workloads.promises.final_phase import FinalPhase, OnlyReads
 from labrys.workloads.promises.known import Known

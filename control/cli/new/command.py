@@ -213,8 +213,8 @@ def _write_job_here(
     from labrys.control.cli.new.ci import job as new_ci
     from labrys.control.cli.new.ci import suite as _nightly_suite
     from labrys.control.cli.new.ci.variables import settable
+    from labrys.control.scenario.spec_file import read_project_defaults
     from labrys.control.spec.compose.model import as_named
-    from labrys.control.spec.spec import read_project_defaults
     from labrys.control.suite.cells import read_suite
     from labrys.control.systems.registry import find_system
     from labrys.control.systems.roles.stack import Stack

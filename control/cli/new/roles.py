@@ -8,7 +8,7 @@ from itertools import takewhile
 from typing import Any, Final, NamedTuple
 
 from labrys.control.cli.new.application import Application
-from labrys.control.spec.scenario.roles import named_like
+from labrys.control.scenario.roles import named_like
 from labrys.control.systems.roles.checks import is_free
 
 _WORKER: Final = re.compile(r"worker|celery|sidekiq|consumer|scheduler|cron")

@@ -21,6 +21,7 @@ from labrys.control.judging.offline.file_run import HistoryFile
 from labrys.control.report.bug_report.document import bug_report, report_of
 from labrys.control.report.page import file_page, report_page
 from labrys.control.report.trace import trace
+from labrys.control.scenario.stored import unchecked_spec_of
 from labrys.control.store.run_directory import RunDirectory, find_run, is_stream, write_pieces
 from labrys.control.store.run_files import read_run
 
@@ -99,7 +100,7 @@ def _level_of(run: RunDirectory) -> str | None:
     """Return the level that the run has recorded. The system's file may not be run for it."""
     try:
         checkers = run.stored_results().checkers
-        stated = run.spec_unchecked().workload_options.get("level") if run.has_spec else None
+        stated = unchecked_spec_of(run).workload_options.get("level") if run.has_spec else None
     except UsageError:  # The history of a damaged run can still be exported.
         return None
     if "convergence" in checkers:
@@ -146,7 +147,7 @@ def _recheck(run: RunDirectory, output: Path, key: str | None) -> str:
     """Return the command that checks the exported file like the run."""
     words = ["labrys", "check", str(output), "--format", "jepsen-edn"]
     if run.has_spec:
-        words += ["--workload", run.spec_unchecked().workload]
+        words += ["--workload", unchecked_spec_of(run).workload]
     # The export has refused a history in which only some operations have a key.
     first = run.from_events(lambda events: next((op for op in events if op.is_client), None))
     if key is None and (first is None or first.key is not None):

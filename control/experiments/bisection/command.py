@@ -28,7 +28,8 @@ from labrys.control.experiments.bisection.search import RUNS_MAX
 from labrys.control.experiments.single import without_impossible
 from labrys.control.report.labels import one_line
 from labrys.control.report.terminal import text
-from labrys.control.spec.spec import Spec, resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.spec.spec import Spec
 from labrys.control.store.run_directory import RunDirectory
 
 _NAME_CHARS_MAX: Final = 80

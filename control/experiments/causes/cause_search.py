@@ -29,10 +29,11 @@ from labrys.control.experiments.times import steps_of
 from labrys.control.experiments.work import work_of
 from labrys.control.judging.failures import names
 from labrys.control.nemesis.events.events import is_in_first_start
-from labrys.control.nemesis.timing.fault_plan import PlannedFault
 from labrys.control.nemesis.timing.moves import moves
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
+from labrys.control.scenario.plans import moves_in
+from labrys.control.scenario.stored import spec_of
 from labrys.control.spec.spec import Spec
-from labrys.control.store.plans import moves_in
 from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems.registry import faults_in_file_of
@@ -121,7 +122,7 @@ class CauseSearch:
         self._sufficient = (*known.kinds, *known.also_with) if known and is_single else ()
         """The kinds of faults that have each caused it alone. A later miss does not undo that."""
         self._runner, self._run, self._finding = runner, run, finding
-        spec = run.spec()
+        spec = spec_of(run)
         if spec.moves is None:
             whole = with_listed_steps(run)
             self._kinds = whole.fault_kinds if strikes_of(run) else ()

@@ -37,7 +37,8 @@ from labrys.control.judging.failures.names import (
 )
 from labrys.control.report.page import write_report
 from labrys.control.run.lifecycle import Outcome
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.stored import spec_of
 from labrys.control.spec.spec import Spec
 from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
@@ -147,7 +148,7 @@ def inherit_cause(shrunk: RunDirectory, original: RunDirectory, failure: Failure
     if needs is None or needs.excerpt is None or failure not in failures_of(results):
         return False
     examined = variant_of(original, with_listed_steps(original), finding, needs)
-    spec = shrunk.spec()
+    spec = spec_of(shrunk)
     if _steps_of(examined) != _steps_of(spec):
         return False
     own = Needs(needs.kinds, spec.seed or 0, also_with=needs.also_with)
@@ -213,7 +214,7 @@ def _amend(
     """Replace the list of faults in the headline of a failure, in the results and the report."""
     finding = failures_of(results)[failure]
     proof = {"needs": msgspec.to_builtins(needs), "needs_in_words": sentence}
-    if label and can_be_narrowed(run.spec(), failure.name):
+    if label and can_be_narrowed(spec_of(run), failure.name):
         proof[LABEL] = label
     what = finding.headline.removesuffix(finding.data.get("faults", "")).rstrip()
     explained = reworded(finding, headline=f"{what} {sentence}", **proof)

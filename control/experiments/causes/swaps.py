@@ -16,10 +16,10 @@ from labrys.control.experiments.regression.survivable import fair_options, survi
 from labrys.control.nemesis.events import events
 from labrys.control.nemesis.nemesis import packages_for
 from labrys.control.nemesis.network import grudge
-from labrys.control.nemesis.timing.fault_plan import PlannedFault
 from labrys.control.nemesis.timing.moves import moves
 from labrys.control.nemesis.timing.moves.moves import Move
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 from labrys.control.systems.roles.stack import dependencies_of
 

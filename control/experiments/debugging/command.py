@@ -31,12 +31,14 @@ from labrys.control.report.diagram.rows import Focus, diagram_of
 from labrys.control.report.labels import one_line
 from labrys.control.run.diagnostics.tested import files_read
 from labrys.control.run.diagnostics.users_files import remove_ignored
+from labrys.control.scenario.resolve import fetch_for
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.stored import spec_of
 from labrys.control.sim.base_environment import BaseEnvironment
 from labrys.control.sim.base_machine import BaseMachine
 from labrys.control.sim.inspection.debugging import Session
 from labrys.control.sim.simulator import MS_NS, SECOND_NS
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import Spec, fetch_for
+from labrys.control.spec.spec import Spec
 from labrys.control.store.files.inspection import Inspection
 from labrys.control.store.files.masked import remove_secret_files
 from labrys.control.store.files.masked_logs import store_logs
@@ -155,7 +157,7 @@ def look(
 
 def _drawn_from_record(run: RunDirectory, wish: Wish, say: Callable[[str], None]) -> Told:
     """Write the diagram of a run with real processes, from the messages that it has recorded."""
-    spec, moments = run.spec(), Moments(run, _results(run))
+    spec, moments = spec_of(run), Moments(run, _results(run))
     until_ns = None if wish.until is None else moments.named(wish.until, "--until")
     span = _span(wish, moments, until_ns, is_short=spec.is_listed)
     trace, full_ns = read_trace(run.path, *span)
@@ -173,7 +175,7 @@ def _drawn_from_record(run: RunDirectory, wish: Wish, say: Callable[[str], None]
 
 def _has_recorded_messages(run: RunDirectory) -> bool:
     """Whether labrys carried the messages of a real run, and so recorded them."""
-    return not backend_of(run.spec().env).has_network
+    return not backend_of(spec_of(run).env).has_network
 
 
 def _simulated(run: RunDirectory, flag: str, say: Callable[[str], None]) -> tuple[Spec, Results]:

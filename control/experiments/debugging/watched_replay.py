@@ -17,6 +17,7 @@ from labrys.control.errors import ClusterError, LabrysError
 from labrys.control.experiments.replay.replay import compared, difference_between
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run.lifecycle import run_test
+from labrys.control.run.options import RunOptions
 from labrys.control.sim.base_environment import BaseEnvironment, simulated
 from labrys.control.sim.base_machine import BaseMachine
 from labrys.control.sim.base_stage import SPECTATOR, BaseStage
@@ -74,11 +75,12 @@ def replayed(
             outcome = run_test(
                 spec,
                 folder,
-                interruption=interruption,
-                say=lambda line: None,
-                draw=False,
-                to_the_end=not run.stored_results().ended_at_violation,
-                is_judged=False,
+                RunOptions(
+                    interruption=interruption,
+                    draw=False,
+                    to_the_end=not run.stored_results().ended_at_violation,
+                    is_judged=False,
+                ),
             )
         again, stopped_ns = outcome.run, spectator.stopped_ns
         if spectator.error is not None:

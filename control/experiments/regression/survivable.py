@@ -10,9 +10,10 @@ from labrys.control.environments.backends import SIM
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.disks import fuse, volume
 from labrys.control.nemesis.nemesis import ALL, packages_for, possible
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.spec_file import read_project_defaults
 from labrys.control.sim.native import requirements
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import Spec, read_project_defaults
+from labrys.control.spec.spec import Spec
 from labrys.control.systems.registry import faults_in_file_of
 
 _CRASHES: Final = tuple(kind for kind in USUAL if fault_kind(kind).ends_process)

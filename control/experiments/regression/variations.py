@@ -27,13 +27,14 @@ from labrys.control.experiments.regression.survivable import fair_options, survi
 from labrys.control.nemesis.events import events
 from labrys.control.nemesis.nemesis import packages_for
 from labrys.control.nemesis.timing import pivots
-from labrys.control.nemesis.timing.fault_plan import PlannedFault
-from labrys.control.nemesis.timing.moves import moves
+from labrys.control.nemesis.timing.moves import checks, moves
 from labrys.control.nemesis.timing.moves.moves import Move
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.timing import APPLICATION, CLUSTER, Moves, fault_options
 from labrys.control.sim.native import requirements
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.scenario.timing import APPLICATION, CLUSTER, Moves
-from labrys.control.spec.spec import Spec, resolve
+from labrys.control.spec.spec import Spec
 from labrys.workloads.builtin.register import Values
 
 _Fields = dict[str, Any]
@@ -152,7 +153,7 @@ def thread_delays(spec: Spec) -> _Fields:
 
 
 def _given(spec: Spec, kind: str) -> _Fields:
-    given = spec.fault_options
+    given = fault_options(spec)
     return {**(given.get(kind) or {})} if isinstance(given, dict) else {}
 
 
@@ -243,7 +244,7 @@ def _drawn_like(listed: Sequence[Move], spec: Spec) -> list[Move]:
     away = _distinct([kind for move in listed for kind in move.away])
     crashes = _distinct([how for move in listed for how in (move.restart, move.crash)])
     if is_any_crash := any(move.until_file and not move.crash for move in listed):
-        crashes = [how for how in moves.CRASHES if moves.kind_of(how) in spec.fault_kinds]
+        crashes = [how for how in checks.CRASHES if moves.kind_of(how) in spec.fault_kinds]
     role = next((move.role for move in listed if move.role), None)
 
     def allowed(how: str | None) -> str | None:

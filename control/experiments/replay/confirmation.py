@@ -37,7 +37,10 @@ from labrys.control.report.bug_report import BUG_REPORT, write_bug_report
 from labrys.control.run.diagnostics.supplies import assert_can_repeat
 from labrys.control.run.known_faults import obstacle_of_gates
 from labrys.control.run.versions import changed_between, listed
-from labrys.control.spec.spec import Spec, read_spec, resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.spec_file import read_spec
+from labrys.control.scenario.stored import spec_of
+from labrys.control.spec.spec import Spec
 from labrys.control.store.files.real_tries import REAL_TRIES, RealTries, RealTry, read_real_tries
 from labrys.control.store.run_directory import REGRESSION, RunDirectory, write_atomically
 
@@ -52,7 +55,7 @@ def can_confirm(run: RunDirectory, env: str) -> bool:
     """Whether a run is a simulated finding whose steps can be listed, and `env` is real."""
     if env not in ENVIRONMENTS or not run.has_spec or backend_of(env).is_simulated:
         return False
-    results = run.read_results() if backend_of(run.spec().env).is_simulated else None
+    results = run.read_results() if backend_of(spec_of(run).env).is_simulated else None
     return bool(results and failures_of(results)) and can_be_loaded(run)
 
 
@@ -164,7 +167,10 @@ class _Confirmation:
 
     def _steps_of(self, run: RunDirectory) -> _Steps:
         """Return the moves of a run if the nodes can play them, and otherwise its timed steps."""
-        real, simulated = with_played_moves(run, self._env), with_played_moves(run, run.spec().env)
+        real, simulated = (
+            with_played_moves(run, self._env),
+            with_played_moves(run, spec_of(run).env),
+        )
         if real is None or simulated is None:
             return RealSteps(run, self._env)
         if (why := obstacle_of_gates(self._env)) is not None:

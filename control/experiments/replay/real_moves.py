@@ -13,8 +13,7 @@ from msgspec.structs import replace
 
 from labrys.control.experiments.causes.cause import with_only
 from labrys.control.experiments.listed import in_environment, with_clients
-from labrys.control.nemesis.timing.moves.conditions import LEADER
-from labrys.control.nemesis.timing.moves.moves import ANY_PLACE, UNFLUSHED, Move
+from labrys.control.nemesis.timing.moves.moves import ANY_PLACE, LEADER, UNFLUSHED, Move
 from labrys.control.spec.spec import Spec
 
 _MOVES: Final = 30

@@ -33,13 +33,13 @@ from labrys.control.nemesis.disks.places import CAN_TEAR, without_numbers
 from labrys.control.nemesis.events import events
 from labrys.control.nemesis.events.background import BACKGROUND
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.nemesis.timing.fault_plan import PlannedFault
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems.base import KeepsData
 from labrys.workloads.generator import MARKS
-from labrys.workloads.generator.operation_plan import PlannedOperation
+from labrys.workloads.planned_operation import PlannedOperation
 
 _Plan = dict[str, Any]
 

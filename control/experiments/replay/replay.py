@@ -32,9 +32,10 @@ from labrys.control.migrations.specs import is_unmarked_regression
 from labrys.control.report.terminal.text import reason
 from labrys.control.run.diagnostics.supplies import assert_can_repeat
 from labrys.control.run.versions import changed_between, installs_differ, listed, why
+from labrys.control.scenario.plans import faults_in, operations_in, time_limit_of
+from labrys.control.scenario.stored import its_project, spec_of
 from labrys.control.spec.spec import Spec
 from labrys.control.store.files.digests import first_difference, read_digests
-from labrys.control.store.plans import faults_in, operations_in, time_limit_of
 from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory, find_run
 
@@ -94,11 +95,11 @@ def recorded_for(
     if run.is_of_cluster and (command := run.stored_results().rerun):
         raise UsageError(
             f"{run.path}: cannot be replayed: this test was written in Python and has no spec; "
-            f"in {run.its_project()} run: {command}"
+            f"in {its_project(run)} run: {command}"
         )
     if not run.has_spec:
         raise UsageError(f"{run.path}: cannot be replayed: it has no test.yaml, only a history")
-    spec = run.spec()
+    spec = spec_of(run)
     if env is not None:
         check_choice("environment", env, ENVIRONMENTS, where="--env")
     assert_can_repeat(run, say)
@@ -111,7 +112,7 @@ def recorded_for(
 
 def _is_exact(run: RunDirectory, env: str | None) -> bool:
     """Whether a replay in `env`, by default the run's own, reproduces the run exactly."""
-    own = run.spec().env
+    own = spec_of(run).env
     return backend_of(own).is_simulated and env in (None, own)
 
 
@@ -145,7 +146,7 @@ def as_recorded(run: RunDirectory, env: str) -> Spec:
 
     A long run has too many operations for a list, so its workload draws them again.
     """
-    spec = run.spec()
+    spec = spec_of(run)
     if run.is_long():
         drawn = {"operations": spec.operations, "rate": spec.rate}
         return in_environment(msgspec.structs.replace(with_listed_steps(run, []), **drawn), env)

@@ -45,8 +45,10 @@ from labrys.control.judging.failures.names import Failure, failures_of, named_fa
 from labrys.control.report.page import write_report
 from labrys.control.run.diagnostics.supplies import assert_can_repeat
 from labrys.control.run.versions import changed_here, listed
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import Spec, fetch_for
+from labrys.control.scenario.resolve import fetch_for
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.stored import spec_of
+from labrys.control.spec.spec import Spec
 from labrys.control.store.results import Results
 from labrys.control.store.run_directory import SHRUNK, RunDirectory, find_run, write_atomically
 
@@ -89,8 +91,8 @@ def shrink_and_print(
     run = find_run(reference, runs_dir)
     results = _results_of(run)
     assert_can_repeat(run, lambda line: click.echo(f"shrink     {line}", err=as_json))
-    if Scenario.of(run.spec()).backend.is_simulated:  # Each real try does so itself.
-        fetch_for(run.spec())
+    if Scenario.of(spec_of(run)).backend.is_simulated:  # Each real try does so itself.
+        fetch_for(spec_of(run))
     failure = _chosen(results, failure_name)
     found = first_finding(failure, run, results)
     assert found is not None, "the run shows its failure"
@@ -111,7 +113,7 @@ def shrink_and_print(
             say_line("long run   those do not show the failure, so all of the run is shrunk")
             began_s = time.monotonic()
         sighting = sighting_of(failure, run, results) or found[1]
-        backend = Scenario.of(run.spec()).backend
+        backend = Scenario.of(spec_of(run)).backend
         is_simulated = backend.is_simulated
         if not is_simulated and jobs is not None and jobs > 1:
             click.echo("note: --jobs has no effect, because real runs go one at a time", err=True)
@@ -197,7 +199,7 @@ def shrink_and_print(
             return EXIT_UNKNOWN
         assert shrunk is not None, "the smallest test has failed"
         # On real nodes, the smallest test lacks the steps that its run never came to.
-        best = shrunk.spec() if is_simulated else as_written(search.best.spec)
+        best = spec_of(shrunk) if is_simulated else as_written(search.best.spec)
         again = search.best.sighting
         if is_simulated:
             again = at_first_proof(shrunk, again)

@@ -8,7 +8,8 @@ from labrys.checkers.op import OpType
 from labrys.control.experiments.moments import main_began_s
 from labrys.control.experiments.sightings import Sighting
 from labrys.control.judging.live import Onlooker
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.stored import spec_of
 from labrys.control.store.run_directory import RunDirectory
 
 _EVENTS_MAX: Final = 600
@@ -17,7 +18,7 @@ _EVENTS_MAX: Final = 600
 
 def at_first_proof(run: RunDirectory, sighting: Sighting) -> Sighting:
     """Return a sighting without the later operations that only confirm it."""
-    history, scenario = run.read_history(), Scenario.of(run.spec())
+    history, scenario = run.read_history(), Scenario.of(spec_of(run))
     if not sighting.ops or len(history.ops) > _EVENTS_MAX:
         return sighting
     onlooker = Onlooker(scenario.workload, scenario.options, None, lambda _: None, lambda _: None)

@@ -21,7 +21,10 @@ from labrys.control.experiments.shrinking.search import Search, cut_at_failure
 from labrys.control.experiments.sightings import Sighting
 from labrys.control.experiments.trials import Found, Trials
 from labrys.control.judging.failures.names import failures_of
-from labrys.control.spec.spec import Spec, read_spec, resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.spec_file import read_spec
+from labrys.control.scenario.stored import spec_of
+from labrys.control.spec.spec import Spec
 from labrys.control.store.run_directory import (
     REGRESSION,
     RunDirectory,
@@ -37,13 +40,13 @@ def search_from(
 ) -> Search | MoveSearch | None:
     """Return a search that has a first failing test, or None if nothing fails. Raises Over."""
     needs, found = needs_of(run.stored_results(), runs.failure), _of_hunt(run, trials)
-    if run.spec().moves is not None:
+    if spec_of(run).moves is not None:
         if found is not None:
             return MoveSearch(found, trials, runs.failed, tries_max=tries)
         return MoveSearch.begin(run, sighting, trials, runs.failed, tries_max=tries, needs=needs)
     if (found := found or _first_found(runs, run, sighting, trials, tries)) is None:
         return None
-    anew = partial(_in_few_rounds, with_set_up_of(run, run.spec()), runs, trials)
+    anew = partial(_in_few_rounds, with_set_up_of(run, spec_of(run)), runs, trials)
     return Search(
         found, trials, tries_max=tries, anew=anew, needs_faults=bool(needs and needs.kinds)
     )

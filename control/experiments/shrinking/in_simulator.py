@@ -36,9 +36,12 @@ from labrys.control.experiments.trials import Over
 from labrys.control.experiments.workers import Workers
 from labrys.control.judging.failures.conclusion import from_current_folder
 from labrys.control.judging.failures.names import Failure, failures_of
+from labrys.control.scenario.resolve import fetch_for, resolve
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.spec_file import read_spec
+from labrys.control.scenario.stored import spec_of
 from labrys.control.sim.programs import scripts
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import Spec, fetch_for, read_spec, resolve
+from labrys.control.spec.spec import Spec
 from labrys.control.store.run_directory import REGRESSION, RunDirectory
 from labrys.control.systems.user_code.file_names import is_file
 
@@ -68,7 +71,7 @@ def examine_in_simulator(
     """
     failure = _to_simulate(run, name)
     stop = Deadline(interruption.asked, min(until_s, time.monotonic() + _SEARCH_MAX_S))
-    spec = run.spec()
+    spec = spec_of(run)
     # A script that was written for other machines would mistake this one's ports for its node's.
     is_foreign = is_file(spec.system) and not Scenario.of(spec).backend.shares_files
     with temporary_folder("twin") as folder, scripts.offline(is_foreign):
@@ -99,7 +102,7 @@ def _to_simulate(run: RunDirectory, name: str) -> Failure:
 
 def _needs_black_box(run: RunDirectory, failure: Failure) -> bool:
     """Whether an invariant would end a simulated run before its clients could see this failure."""
-    scenario = Scenario.of(run.spec())
+    scenario = Scenario.of(spec_of(run))
     has_invariants = not backend_for(SIM.env, scenario.spec.system, scenario.system).runs_programs
     return has_invariants and all(failure.checker != it.name for it in scenario.system.checkers())
 
@@ -165,7 +168,7 @@ def _simulated_tests(run: RunDirectory, failure: Failure) -> Iterator[Spec]:
 
     Of a long run, parts are tried first. Raises UsageError.
     """
-    spec = run.spec()
+    spec = spec_of(run)
     with suppress(LabrysError):  # The run itself is still there to begin with.
         if (file := run.path / REGRESSION).exists():
             yield resolve(read_spec(file))

@@ -23,9 +23,10 @@ from labrys.control.experiments.shrinking.ddmin import ddmin
 from labrys.control.experiments.sightings import Sighting
 from labrys.control.experiments.trials import Found, Trials
 from labrys.control.nemesis.timing.moves.moves import PARTITION, Move, kinds_of
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.plans import moves_in
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.stored import spec_of
 from labrys.control.spec.spec import Spec
-from labrys.control.store.plans import moves_in
 from labrys.control.store.run_directory import RunDirectory
 
 _FEW_MOVES: Final = 6
@@ -70,7 +71,7 @@ class MoveSearch:
         needs: Needs | None = None,
     ) -> "MoveSearch | None":
         """Return the search from a first list that fails like the run. Raises Over."""
-        exact = replace(run.spec(), moves=[each.move for each in moves_in(run)])
+        exact = replace(spec_of(run), moves=[each.move for each in moves_in(run)])
         whole = with_set_up_of(run, exact)
         # The whole list comes early, so that there is a result when the time is up.
         found = _first_shorter(trials, whole, _lead(run, sighting).likeliest())

@@ -39,7 +39,8 @@ from labrys.control.experiments.work import work_of
 from labrys.control.judging.failures.conclusion import from_current_folder
 from labrys.control.judging.failures.names import failures_of
 from labrys.control.report.bug_report.case import keep_small_case
-from labrys.control.store.plans import operations_in
+from labrys.control.scenario.plans import operations_in
+from labrys.control.scenario.stored import spec_of
 from labrys.control.store.run_directory import REGRESSION, RunDirectory, write_atomically
 
 _WORK: Final = 6_000
@@ -97,9 +98,9 @@ def regression_test(
             if cause := needs_in_words(results, name):
                 lines += ["", cause]
             if real is not None:
-                lines += ["", f"The failure was found in {real.spec().env}, and then simulated."]
+                lines += ["", f"The failure was found in {spec_of(real).env}, and then simulated."]
             file, size = (real or run).path / REGRESSION, size_of_run(small, sighting)
-            write_atomically(file, in_yaml(small.spec(), failure, size, lines).encode())
+            write_atomically(file, in_yaml(spec_of(small), failure, size, lines).encode())
             for shown, finding in failures_of(small.stored_results()).items():
                 if failure.is_shown_by(shown):
                     keep_small_case(run.path, small.path, failure.checker, finding, cause)

@@ -23,10 +23,11 @@ from labrys.control.experiments.shrinking.ddmin import ddmin
 from labrys.control.experiments.times import steps_of
 from labrys.control.experiments.trials import Found, Trials
 from labrys.control.nemesis.events.events import FILE, MAINTENANCE
-from labrys.control.nemesis.timing.fault_plan import PlannedFault, at_their_places
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.nemesis.timing.fault_plan import at_their_places
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
-from labrys.workloads.generator.operation_plan import PlannedOperation
+from labrys.workloads.planned_operation import PlannedOperation
 
 AFTER_S: Final = 0.05
 """How long a test continues after the failure."""

@@ -16,12 +16,13 @@ from labrys.control.experiments.promises import phases_of, promise_of
 from labrys.control.experiments.shrinking import smaller
 from labrys.control.experiments.sightings import Sighting, failure_of, first_finding
 from labrys.control.experiments.work import counts_of
-from labrys.control.nemesis.timing.fault_plan import PlannedFault
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
+from labrys.control.scenario.plans import faults_in, time_limit_of
+from labrys.control.scenario.stored import spec_of
 from labrys.control.spec.spec import Spec
-from labrys.control.store.plans import faults_in, time_limit_of
 from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
-from labrys.workloads.generator.operation_plan import PlannedOperation
+from labrys.workloads.planned_operation import PlannedOperation
 
 
 class Size(msgspec.Struct, frozen=True):
@@ -45,7 +46,7 @@ class Size(msgspec.Struct, frozen=True):
 
 def size_of_run(run: RunDirectory, sighting: Sighting) -> Size:
     """Return the size of a failed run. It counts the operations that its story accounts for."""
-    spec, promise = run.spec(), promise_of(run)
+    spec, promise = spec_of(run), promise_of(run)
     if spec.fault_rounds is not None or spec.moves is not None:  # its time limit is far away
         spec = msgspec.structs.replace(spec, time_limit=time_limit_of(run))
     faults = faults_in(run)

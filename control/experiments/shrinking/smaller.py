@@ -22,11 +22,11 @@ from labrys.control.experiments.times import without_span as without_span
 from labrys.control.nemesis.disks.places import matches
 from labrys.control.nemesis.events.events import WITHIN_MAX_S
 from labrys.control.nemesis.events.watches import place_of_request
-from labrys.control.nemesis.timing.fault_plan import PlannedFault
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 from labrys.control.store.run_directory import RunDirectory
-from labrys.workloads.generator.operation_plan import PlannedOperation
+from labrys.workloads.planned_operation import PlannedOperation
 
 _GAP_MAX_S: Final = 0.01
 """Between two operations, while a fault waits for the place that they lead to."""

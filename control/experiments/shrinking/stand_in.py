@@ -12,7 +12,8 @@ from labrys.control.experiments.shrinking import real
 from labrys.control.experiments.shrinking.in_simulator import simulated_twin
 from labrys.control.experiments.trials import Over
 from labrys.control.judging.failures.names import Failure
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.stored import spec_of
 from labrys.control.store.run_directory import RunDirectory
 
 
@@ -27,7 +28,7 @@ def stand_in_for(
     real_s: float,
 ) -> RunDirectory | None:
     """Return such a run, if one begins within these times, and say what has been tried."""
-    spec, is_long = run.spec(), run.is_long()
+    spec, is_long = spec_of(run), run.is_long()
     is_real, found = not Scenario.of(spec).backend.is_simulated, None
     if is_long:
         say("long run   trying the operations and faults around the failure")

@@ -26,7 +26,7 @@ from labrys.control.experiments.shrinking.size import counted_operations
 from labrys.control.experiments.sightings import Sighting
 from labrys.control.nemesis.ledger import read_ledger, read_losses
 from labrys.control.nemesis.nemesis import KINDS
-from labrys.control.nemesis.timing.moves import moves
+from labrys.control.nemesis.timing.moves.marks import number_of
 from labrys.control.report.labels import error_text, one_line, value_text
 from labrys.control.store.files.roles import read_roles
 from labrys.control.store.results import Results
@@ -129,7 +129,7 @@ def _faults(history: History, losses: Sequence[PowerLoss], leaders: Leaders) -> 
         if op.f in MARKS:
             if op.f == PHASE and op.value in _PHASES:
                 yield Line(op.time / 1e9, _PHASES[op.value])
-            elif (number := moves.number_of(op)) is not None:
+            elif (number := number_of(op)) is not None:
                 yield Line(op.time / 1e9, with_leaders(f"move {number}", op.time))
             continue
         # The nemesis does one thing at a time: one line begins it, one line ends it.

@@ -19,10 +19,12 @@ from labrys.control.experiments.shrinking.size import Size
 from labrys.control.judging.failures.conclusion import from_current_folder
 from labrys.control.judging.failures.names import Failure
 from labrys.control.report.labels import one_line
+from labrys.control.scenario.resolve import resolve
 from labrys.control.spec.compose.model import as_named, each_of
 from labrys.control.spec.project.project import project_defaults
 from labrys.control.spec.project.secret_options import without_secrets
-from labrys.control.spec.spec import Spec, folder_name, lists_in_yaml, resolve
+from labrys.control.spec.spec import Spec, folder_name
+from labrys.control.spec.writing import lists_in_yaml
 from labrys.control.systems.user_code.file_names import as_typed
 
 _KEPT_IN: Final = Path("regressions")

@@ -48,14 +48,16 @@ from labrys.control.hunt.workers.under_way import in_words
 from labrys.control.hunt.workers.watch import Watch
 from labrys.control.report.page import write_report
 from labrys.control.run.branches.shared_stop import SharedStop
+from labrys.control.scenario.rerun import rerun_command
+from labrys.control.scenario.spec_file import as_written
 from labrys.control.spec.project import secret_options
 from labrys.control.spec.project.tested import Tested, read_tested
-from labrys.control.spec.spec import as_written, rerun_command
 from labrys.control.store.files.kept_data import DATA
 from labrys.control.store.files.masked import evidence_checksum, remove_secret_files
 from labrys.control.store.files.masked_logs import store_logs
+from labrys.control.store.new_run import fresh_run_folder
 from labrys.control.store.provenance.record import write_sealed
-from labrys.control.store.run_directory import REPORT, RESULTS, RunDirectory, fresh_run_folder
+from labrys.control.store.run_directory import REPORT, RESULTS, RunDirectory
 from labrys.control.store.run_state import SPEC
 
 if TYPE_CHECKING:

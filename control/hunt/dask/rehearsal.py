@@ -8,7 +8,6 @@ from typing import Any
 
 import msgspec
 
-from labrys.control.base.interruption import Interruption
 from labrys.control.base.secrets import masking
 from labrys.control.base.secrets.variables import read_by_clients
 from labrys.control.base.temporary import temporary_folder
@@ -17,6 +16,7 @@ from labrys.control.hunt.search.first_run import first_spec
 from labrys.control.report.terminal import text
 from labrys.control.run.diagnostics import tested
 from labrys.control.run.lifecycle import run_test
+from labrys.control.run.options import RunOptions
 from labrys.control.spec.compose import contents
 from labrys.control.spec.project.tested import Tested, read_tested
 from labrys.control.spec.spec import Spec
@@ -66,10 +66,7 @@ def rehearse(spec: Spec) -> Rehearsal:
         outcome = run_test(
             first_spec(generated, spec.nodes),
             folder,
-            interruption=Interruption(),
-            say=lambda line: None,
-            keep=lambda verdict: True,
-            draw=False,
+            RunOptions(keep=lambda verdict: True, draw=False),
         )
         record, results = read_tested(outcome.run.path), outcome.results
     recorded = []

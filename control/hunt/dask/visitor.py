@@ -24,10 +24,11 @@ from labrys.control.errors import LabrysError, MachineError
 from labrys.control.hunt.dask import mounts
 from labrys.control.hunt.dask.own_files import OwnFiles
 from labrys.control.hunt.dask.rehearsal import rehearse
+from labrys.control.scenario.resolve import fetch_for
 from labrys.control.sim.programs.requirements import isolated
 from labrys.control.spec.compose import contents, trees
 from labrys.control.spec.project import secret_options
-from labrys.control.spec.spec import Spec, fetch_for
+from labrys.control.spec.spec import Spec
 from labrys.control.store.provenance import ignored
 
 _R = TypeVar("_R")

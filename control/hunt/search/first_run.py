@@ -12,7 +12,8 @@ import msgspec
 
 from labrys.checkers.run.stats import Stats
 from labrys.checkers.verdict import Cause, CheckResult
-from labrys.control.spec.spec import Spec, resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.spec.spec import Spec
 
 FIRST_RUN: Final = -1
 """What stands for it among the seeds that a pool runs. No seed is negative."""

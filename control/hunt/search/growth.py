@@ -3,13 +3,14 @@
 from collections.abc import Iterator
 
 from labrys.control.judging.failures.names import failures_of
+from labrys.control.scenario.stored import spec_of
 from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
 
 
 def growth_hints(run: RunDirectory, results: Results) -> Iterator[str]:
     """Yield a hint if the run has the option `grow_to`, and has failed on its largest object."""
-    writes = run.spec().workload_options.get("grow_to")
+    writes = spec_of(run).workload_options.get("grow_to")
     keys = (
         {finding.key for finding in failures_of(results).values() if finding.ops} if writes else ()
     )

@@ -10,7 +10,7 @@ from labrys.control.hunt.strategies.subject import (
     wanted_kinds,
 )
 from labrys.control.nemesis.nemesis import ALL, packages_for, possible
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.control.systems.roles.stack import Stack

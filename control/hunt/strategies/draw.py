@@ -12,7 +12,7 @@ from labrys.control.experiments.regression.variations import RACING_THREADS
 from labrys.control.hunt.search import stated_promises
 from labrys.control.hunt.strategies.subject import Has, Subject
 from labrys.control.nemesis.package import deal
-from labrys.control.spec.scenario.timing import patient_timeout_s
+from labrys.control.scenario.timing import patient_timeout_s
 from labrys.control.spec.spec import stream
 from labrys.control.systems.aim import Aim
 from labrys.workloads.builtin.transactions import TransactionOptions

@@ -13,7 +13,7 @@ from labrys.control.hunt.strategies.subject import AGE, Has, Subject
 from labrys.control.nemesis.disks import fuse
 from labrys.control.nemesis.nemesis import KINDS
 from labrys.control.nemesis.timing.episodes.episode_load import OVERLOAD_CLIENTS, USUAL_CLIENTS
-from labrys.control.spec.scenario.timing import APPLICATION
+from labrys.control.scenario.timing import APPLICATION
 from labrys.control.systems.registry import workloads_for
 
 _OWN, _RARE = "<own>", "<rare>"

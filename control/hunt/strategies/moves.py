@@ -12,7 +12,7 @@ from labrys.control.hunt.strategies.draw import WORKLOAD_OPTIONS, Choices, Draw,
 from labrys.control.hunt.strategies.subject import ROUTINE, Has, Subject
 from labrys.control.nemesis.nemesis import KINDS
 from labrys.control.nemesis.package import deal
-from labrys.control.nemesis.timing.moves import moves
+from labrys.control.nemesis.timing.moves import checks, moves
 from labrys.control.systems.registry import operation_of
 
 _APPEND: Final = {"append": 300}
@@ -53,7 +53,7 @@ a lock would take minutes and decide nothing."""
 
 def fits(subject: Subject) -> bool:
     """Whether moves can use the allowed faults with the options that the user has given."""
-    is_free = moves.decided_option(subject.spec.faults) is None
+    is_free = checks.decided_option(subject.spec.faults) is None
     return is_free and not {*moves.KINDS}.isdisjoint(subject.kinds())
 
 

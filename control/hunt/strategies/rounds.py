@@ -15,7 +15,7 @@ from labrys.control.nemesis.disks import volume
 from labrys.control.nemesis.events import events
 from labrys.control.nemesis.package import deal
 from labrys.control.nemesis.timing import pivots
-from labrys.control.spec.scenario.timing import NOT_WITH_MOVES
+from labrys.control.scenario.timing import NOT_WITH_MOVES
 
 _TIME_LIMIT_S: Final = 120.0
 """The rounds end the run long before, unless the cluster takes no writes."""

@@ -14,9 +14,9 @@ from labrys.control.nemesis.faults.own import OwnFault
 from labrys.control.nemesis.faults.silence import Silence
 from labrys.control.nemesis.nemesis import ALL, KINDS, packages_for, possible
 from labrys.control.nemesis.timing import pivots
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.timing import APPLICATION, CLUSTER, is_under_load
 from labrys.control.sim.native import requirements
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.scenario.timing import APPLICATION, CLUSTER, is_under_load
 from labrys.control.spec.spec import Spec, native_fields
 from labrys.control.systems.base import KeepsData
 from labrys.control.systems.hosting.system import host_of

@@ -24,7 +24,7 @@ from labrys.control.hunt.strategies import (
 )
 from labrys.control.hunt.strategies.draw import LAP, Draw, Fields
 from labrys.control.hunt.strategies.subject import UNDER_LOAD, Has, Subject
-from labrys.control.spec.scenario.timing import (
+from labrys.control.scenario.timing import (
     APPLICATION,
     CLUSTER,
     CLUSTER_FIELDS,

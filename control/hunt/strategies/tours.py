@@ -19,7 +19,7 @@ from labrys.control.nemesis.timing.moves.conditions import (
     MEMBERSHIP,
 )
 from labrys.control.nemesis.timing.moves.moves import KINDS
-from labrys.control.spec.scenario.timing import NOT_WITH_MOVES
+from labrys.control.scenario.timing import NOT_WITH_MOVES
 
 _LISTS: Final = {"append": 10**6, "list-append": 10**3}
 """How much more often than others. A lost write shows only if no other overwrites it."""

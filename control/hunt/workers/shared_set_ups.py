@@ -9,8 +9,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.sim.native import requirements
-from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 from labrys.control.systems.roles.stack import Stack
 from labrys.control.systems.user_code.own_code import reads_attribute

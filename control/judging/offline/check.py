@@ -214,28 +214,30 @@ def _check_run(run: "RunDirectory", reading: Reading) -> Checked:
             f"with another model: labrys check {run.history} {flag}"
         )
     _assert_read_as_recorded(run, reading)
+    from labrys.control.scenario.stored import spec_as_it_was, spec_to_judge
     from labrys.control.systems.user_code.run_code import stand_ins
 
-    spec = _allowed(run, run.spec_to_judge)
+    spec = _allowed(run, spec_to_judge)
     checked = _check_as(run, spec, reading)
     is_doubtful = spec.system in stand_ins and checked.verdict is Verdict.VALID
     if is_doubtful and reading.level is None and run.stored_results().verdict is not Verdict.VALID:
         # The text of the system's file cannot show everything, such as what its imports do.
-        return _check_as(run, _allowed(run, run.spec_as_it_was), reading)
+        return _check_as(run, _allowed(run, spec_as_it_was), reading)
     return checked
 
 
-def _allowed(run: "RunDirectory", with_stored_files: Callable[[], "Spec"]) -> "Spec":
+def _allowed(run: "RunDirectory", with_stored_files: Callable[["RunDirectory"], "Spec"]) -> "Spec":
     """Return the spec with the run's files, or with the project's if these can replace them."""
+    from labrys.control.scenario.stored import spec_of
     from labrys.control.spec.project.trust import project_replaces_stored
     from labrys.control.systems.user_code.run_code import ForbiddenError
 
     try:
-        return with_stored_files()
+        return with_stored_files(run)
     except ForbiddenError:
         if not project_replaces_stored(run.path):
             raise
-    spec = run.spec()
+    spec = spec_of(run)
     click.echo(f"note: {run.path}: checked with your current files, not the stored ones", err=True)
     return spec
 

@@ -12,7 +12,7 @@ from labrys.checkers.responses.wrong_types import WrongTypes
 from labrys.checkers.run.errors import UnhandledErrors
 from labrys.checkers.run.facts.after_heal import Declared
 from labrys.control.migrations.missing import Missing
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 from labrys.control.store.results import Results
 from labrys.workloads.workload import Workload

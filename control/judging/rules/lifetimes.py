@@ -18,7 +18,7 @@ from labrys.checkers.wording import ended
 from labrys.control.judging.rules.remarks import Remark
 from labrys.control.nemesis.faults.age import Age
 from labrys.control.nemesis.faults.kill import Kill
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 
 SECOND_NS: Final = 10**9
 MINUTE_NS: Final = 60 * SECOND_NS

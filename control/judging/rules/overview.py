@@ -10,7 +10,7 @@ from labrys.checkers.op import NEMESIS, Op
 from labrys.checkers.promises.promise import Promise
 from labrys.checkers.run.errors import error_code
 from labrys.control.judging.rules.remarks import Remark, remarks_in
-from labrys.control.nemesis.timing.moves.moves import number_of
+from labrys.control.nemesis.timing.moves.marks import number_of
 
 _ERRORS_MAX: Final = 20_000
 

@@ -22,6 +22,7 @@ from labrys.control.nemesis.faults.answers import CUT, FIELDS_OF_CUT, Answers, a
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.targets.nodes import WITH_LEADER, WITHOUT_LEADER
 from labrys.control.nemesis.targets.target_words import roles_of
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
 from labrys.workloads.booleans import as_boolean
 from labrys.workloads.generator import MARKS, Generator, Pending, Step, assign, template
 from labrys.workloads.generator.context import Context
@@ -40,28 +41,6 @@ _OPTIONAL: Final = frozenset(
 )
 """The fields that a plan has only for some words of its options, or as a part of a move or an
 episode."""
-
-
-class PlannedFault(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
-    """One fault of the list. Times are in seconds since the main phase began."""
-
-    at_s: float
-    hold_s: float
-    kind: str
-    options: dict[str, Any] = {}
-    """As in `faults`, e.g. `targets: [leader]`; everything else is drawn from the seed."""
-    plan: dict[str, Any] | None = None
-    """The complete plan, as in a history; then nothing is drawn."""
-
-    def __post_init__(self) -> None:
-        if self.plan is not None:
-            plan = {name: as_boolean(value) for name, value in self.plan.items()}
-            msgspec.structs.force_setattr(self, "plan", plan)
-
-    @property
-    def until_s(self) -> float:
-        """When the fault is undone."""
-        return round(self.at_s + self.hold_s, 9)
 
 
 def check_plan(faults: Sequence[PlannedFault], time_limit_s: float) -> None:

@@ -15,7 +15,8 @@ import msgspec
 from labrys.checkers.op import NEMESIS, Op
 from labrys.control.nemesis.events.events import is_in_first_start
 from labrys.control.nemesis.package import FaultPackage
-from labrys.control.nemesis.timing.fault_plan import LANE, PlannedFault, lane_of
+from labrys.control.nemesis.timing.fault_plan import LANE, lane_of
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
 from labrys.control.nemesis.timing.schedule import Together
 from labrys.workloads.generator import Generator, Pending, Step, assign, template
 from labrys.workloads.generator.context import CLIENTS_MASK, NEMESIS_MASK, Context

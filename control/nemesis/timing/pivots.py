@@ -27,7 +27,7 @@ from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.process.crash import CrashFault
 from labrys.control.nemesis.targets.nodes import LEADER
 from labrys.control.nemesis.timing.episodes.aiming import free_events
-from labrys.control.nemesis.timing.moves import conditions
+from labrys.control.nemesis.timing.moves import conditions, moves
 from labrys.control.nemesis.timing.pace import SECOND_NS, Pace, Steps
 from labrys.control.nemesis.timing.rounds import EXTRA_ROUNDS
 from labrys.control.nemesis.timing.schedule import Timetable
@@ -201,7 +201,7 @@ class Pivots:
         """Begin a condition. Unless it is for the leader, its first node is the next pivot."""
         rng, kind = self._rng, package.kind
         condition = rng.choice(conditions.choices(package))
-        count = len(self._minority) if condition.target == conditions.FOLLOWERS else 1
+        count = len(self._minority) if condition.target == moves.FOLLOWERS else 1
         nodes = rng.sample(self._majority, count)
         self._turns[kind] += 1
         self._rounds_left[kind] = rng.choice(_HELD_ROUNDS)

@@ -12,7 +12,7 @@ from labrys.checkers.fault_kinds import fault_kind
 from labrys.checkers.history import PHASE, History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.text import counted
-from labrys.control.nemesis.timing.moves import moves
+from labrys.control.nemesis.timing.moves.marks import number_of
 from labrys.control.report.data.faults import fault_lives
 from labrys.control.report.diagram.folding import Folding
 from labrys.control.report.diagram.matching import Call, matched
@@ -219,7 +219,7 @@ def _operations(history: History, trace: Trace) -> Iterator[Row]:
             yield Row(op.time, kind, text, CLIENTS, invoke.node or "", op=invoke.index)
         elif op.f == PHASE:
             yield Row(op.time, "phase", f"{op.value} phase")
-        elif (number := moves.number_of(op)) is not None:
+        elif (number := number_of(op)) is not None:
             yield Row(op.time, "phase", f"move {number}")
 
 

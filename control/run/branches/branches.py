@@ -26,8 +26,8 @@ from labrys.control.base.temporary import temporary_folder
 from labrys.control.errors import LabrysError
 from labrys.control.run.branches.shared_stop import SharedStop
 from labrys.control.run.deployment.deployment import Deployment
-from labrys.control.spec.scenario import lead_in, set_up
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario import lead_in, set_up
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 from labrys.control.store.run_directory import RunDirectory
 

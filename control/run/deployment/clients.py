@@ -8,7 +8,7 @@ from labrys.checkers.op import Op
 from labrys.control.clients.guarded import GuardedClient
 from labrys.control.clients.interpreter import Flag, Interpreter, Patient
 from labrys.control.clients.worker import Crew
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.spec import stream
 from labrys.control.systems.clients.marked import as_called
 from labrys.control.systems.clients.operation import operation

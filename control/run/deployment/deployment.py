@@ -39,9 +39,9 @@ from labrys.control.run.heal.leftovers import remove_leftovers
 from labrys.control.run.logs.crash_watch import CrashWatch
 from labrys.control.run.logs.log_files import LogFiles
 from labrys.control.run.stage import RealStage, make_stage
+from labrys.control.scenario import lead_in, set_up
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.project.secret_options import with_secrets
-from labrys.control.spec.scenario import lead_in, set_up
-from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, stream
 from labrys.control.store import dead_runs
 from labrys.control.store.files import originals

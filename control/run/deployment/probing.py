@@ -7,7 +7,7 @@ from typing import Final
 from labrys.checkers.op import Op, OpType
 from labrys.control.run.deployment.clients import Clients, interpreter_for
 from labrys.control.run.stage import Stage
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 from labrys.workloads import generator
 from labrys.workloads.builtin.register import Values
 from labrys.workloads.exposure.probe import Dialogue, probe

@@ -7,10 +7,11 @@ from collections.abc import Callable
 import msgspec
 
 from labrys.control.errors import UsageError
+from labrys.control.scenario.spec_file import as_written
+from labrys.control.scenario.stored import fields_now, files_now, its_project, spec_of
 from labrys.control.spec.compose.model import each_of
 from labrys.control.spec.project import places, sources, trust
 from labrys.control.spec.project.tested import some
-from labrys.control.spec.spec import as_written
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.store.run_state import SPEC
 from labrys.control.systems.user_code.file_names import as_typed
@@ -19,9 +20,9 @@ from labrys.control.systems.user_code.file_names import as_typed
 def assert_can_repeat(run: RunDirectory, say: Callable[[str], None]) -> None:
     """Raise UsageError if a run cannot be repeated here; say which files it gets, unless they are
     where they were."""
-    spec = run.spec()
+    spec = spec_of(run)
     fields, written = msgspec.structs.asdict(spec), as_written(run.path / SPEC)
-    remedy = f"start labrys in {run.its_project()}"
+    remedy = f"start labrys in {its_project(run)}"
     if "compose" in places.missing(fields) and not spec.attach:
         again = shlex.join(["labrys", "test", str(run.path / SPEC), "--compose", "FILE"])
         gone = next(file for file in each_of(spec.compose) if not os.path.exists(file))
@@ -29,11 +30,11 @@ def assert_can_repeat(run: RunDirectory, say: Callable[[str], None]) -> None:
             f"{run.path}: needs {gone}, which was not found; {remedy}, or pass the file's path: "
             f"{again}"
         )
-    trust.assert_may_start(run.fields_now(), run.path)
+    trust.assert_may_start(fields_now(run), run.path)
     named = places.named_files(fields)
     were = {file for _, file, _ in places.named_files(written)}
     moved = [*dict.fromkeys(file for _, file, _ in named if file not in were)]
-    lacking = some([name for name, file in run.files_now().items() if not os.path.exists(file)])
+    lacking = some([name for name, file in files_now(run).items() if not os.path.exists(file)])
     if any(file.parent == run.path or sources.unpacked_around(file) for file in moved):
         if lacking:
             raise UsageError(

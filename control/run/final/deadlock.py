@@ -19,7 +19,7 @@ from labrys.checkers.run.facts.hangs import Hang, find_hang, is_response, may_ha
 from labrys.checkers.text import counted
 from labrys.control.clients.interpreter import Interpreter
 from labrys.control.run.diagnostics.waiters import Place, Waiter
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 from labrys.workloads import generator
 from labrys.workloads.registry import WORKLOADS
 

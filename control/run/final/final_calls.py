@@ -9,7 +9,7 @@ from labrys.checkers.promises.promise import Kind
 from labrys.control.clients.interpreter import Interpreter, Summary
 from labrys.control.clients.router import Router
 from labrys.control.run.final.unrecorded import Aside, recording
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 from labrys.workloads import generator
 from labrys.workloads.generator import Generator, Pending, Source, Step
 from labrys.workloads.generator.context import Context

@@ -28,7 +28,7 @@ from labrys.control.run.steps.journal import Journal
 from labrys.control.run.steps.preload import Preload
 from labrys.control.run.steps.stop import Reason, Stop
 from labrys.control.run.steps.timeouts import Timeouts
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.store.run_directory import RunDirectory
 
 

@@ -19,7 +19,7 @@ from labrys.control.run.final.final_writes import FinalWrites
 from labrys.control.run.final.marked_checks import MarkedChecks
 from labrys.control.run.final.recap import Recap
 from labrys.control.run.final.unrecorded import Aside, again
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 from labrys.workloads import generator
 from labrys.workloads.builtin import queue
 from labrys.workloads.eventual.converging import ConvergingReads

@@ -26,7 +26,7 @@ from labrys.control.clients.interpreter import Interpreter
 from labrys.control.clients.router import Router
 from labrys.control.judging.rules.remarks import Awaited
 from labrys.control.run.final.unrecorded import Aside
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.spec import stream
 from labrys.workloads import generator
 from labrys.workloads.final_writes import Writes

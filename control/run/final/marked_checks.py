@@ -25,7 +25,7 @@ from labrys.control.run.final.final_calls import FinalCalls
 from labrys.control.run.final.interrupted_creations import existing
 from labrys.control.run.final.patience import LATE_S, Patience
 from labrys.control.run.final.unrecorded import Aside, Call, again, ask, last_reads, outcomes
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.control.systems.roles.stack import Stack
 from labrys.workloads.promises.final_phase import FinalPhase, OnlyConditions

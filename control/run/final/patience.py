@@ -24,7 +24,7 @@ from labrys.control.nemesis.faults.age import Age
 from labrys.control.nemesis.timing.pivots import NODES_MIN
 from labrys.control.run.deployment.supervision import Supervision
 from labrys.control.run.stage import Stage
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.control.systems.registry import SIMULATED
 from labrys.control.systems.roles.stack import as_written, parts_of

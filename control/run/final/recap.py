@@ -16,7 +16,7 @@ from labrys.checkers.long.pairing import OpenPairs
 from labrys.checkers.op import Op, OpDecoder
 from labrys.checkers.run.facts.after_heal import AfterHeal
 from labrys.checkers.support.final_phases import FINAL_WRITES
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 from labrys.workloads.final_writes import Past
 
 _BATCH_LINES: Final = 256

@@ -23,6 +23,7 @@ from labrys.control.environments.docker.containers.container import Program
 from labrys.control.environments.docker.containers.user_cluster import restore
 from labrys.control.environments.docker.environment import collect
 from labrys.control.errors import LabrysError, MachineError
+from labrys.control.scenario.stored import unchecked_spec_of
 from labrys.control.store.dead_runs import saved_logs
 from labrys.control.store.run_directory import RunDirectory
 
@@ -43,7 +44,7 @@ class Healed(msgspec.Struct, frozen=True):
     def may_stand(self, run: RunDirectory) -> bool:
         """Whether nodes of a run may still exist. Those in netns end with their run."""
         if self.standing is None:
-            return not run.has_spec or backend_of(run.spec_unchecked().env).uses_docker
+            return not run.has_spec or backend_of(unchecked_spec_of(run).env).uses_docker
         return str(run.path.resolve()) in self.standing
 
 

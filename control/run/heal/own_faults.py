@@ -5,7 +5,8 @@ from collections.abc import Callable
 from labrys.control.environments.base import Environment
 from labrys.control.nemesis.ledger import in_force, read_ledger
 from labrys.control.nemesis.nemesis import NEWER, PACKAGES
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.stored import spec_of
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems.registry import faults_in_file_of
 from labrys.control.systems.roles.stack import as_written
@@ -20,7 +21,7 @@ def undo_own(run: RunDirectory, env: Environment) -> Callable[[str], None]:
     kinds = {event.kind for event in in_force(read_ledger(run.ledger))} - (PACKAGES.keys() - NEWER)
     if not kinds:
         return lambda node: None
-    spec = run.spec()
+    spec = spec_of(run)
     system = Scenario.of(spec).system_on(env)
     own = faults_in_file_of(spec.system)
     faults = [own[kind](as_written(system)) for kind in sorted(kinds & own.keys())]

@@ -18,7 +18,7 @@ from labrys.checkers.transactions.checker import Transactions
 from labrys.control.judging import judge
 from labrys.control.judging.long import memory
 from labrys.control.run.steps.stop import Reason, Stop
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 
 _LOOK_EVERY_S: Final = 2.0
 _TREND_S: Final = 30.0

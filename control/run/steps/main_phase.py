@@ -25,7 +25,7 @@ from labrys.control.run.steps.journal import Journal
 from labrys.control.run.steps.recording import Recording
 from labrys.control.run.steps.stop import Stop
 from labrys.control.run.steps.timeouts import Timeouts
-from labrys.control.spec.scenario.timing import FixedTimes, Listed, Moves
+from labrys.control.scenario.timing import FixedTimes, Listed, Moves
 from labrys.control.spec.spec import stream
 from labrys.control.store.load import Load
 from labrys.workloads import generator
@@ -178,7 +178,7 @@ class MainPhase:
         steps = listed_steps(spec.fault_plan)
         is_elastic = is_real and bool(steps) and not spec.is_listed
         if is_real and not spec.fault_plan:
-            steps = first_steps(nemesis.generator(spec.timetable))
+            steps = first_steps(nemesis.generator(self._scenario.timing.timetable))
         retries = Retries(lambda: nemesis.active.missed, is_for_each=is_elastic)
         return Owed(
             nemesis.by_f,

@@ -21,7 +21,7 @@ from labrys.control.run.final.final_calls import reading_limit_s
 from labrys.control.run.final.sweep import Sweep
 from labrys.control.run.steps.stop import Stop
 from labrys.control.run.steps.timeouts import Timeouts
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.spec import stream
 from labrys.workloads import generator
 from labrys.workloads.builtin.read_write import READ_WRITE

@@ -16,7 +16,8 @@ from labrys.control.run.final.recap import Recap
 from labrys.control.run.steps.capacity import Capacity
 from labrys.control.run.steps.journal import Journal
 from labrys.control.run.steps.stop import Reason, Stop
-from labrys.control.store.run_directory import Recorder, RunDirectory
+from labrys.control.store.recorder import Recorder
+from labrys.control.store.run_directory import RunDirectory
 
 
 class Recording:

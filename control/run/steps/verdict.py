@@ -22,7 +22,7 @@ from labrys.control.nemesis.ledger import read_ledger, read_losses
 from labrys.control.run.deployment.deployment import Deployment
 from labrys.control.run.final.final_phase import Ending
 from labrys.control.run.steps.journal import Journal
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.store.files import originals
 from labrys.control.store.files.log_files import read_log_files
 from labrys.control.store.files.long_logs import logs_with_progress

@@ -3,6 +3,7 @@
 from pathlib import Path
 
 from labrys.control.errors import MachineError
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.sim.containers import requirements
 from labrys.control.sim.containers.environment import (
     ComposeEnvironment,
@@ -10,7 +11,6 @@ from labrys.control.sim.containers.environment import (
     ImageEnvironment,
 )
 from labrys.control.sim.programs.stage import OwnStage
-from labrys.control.spec.scenario.scenario import Scenario
 
 
 class ContainersStage(OwnStage):

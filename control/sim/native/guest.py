@@ -9,6 +9,7 @@ from typing import Any, Final
 from labrys.checkers.logs.marks import INEXACT, OF_CLIENTS, UNKNOWN_CALL
 from labrys.control.environments.supervisor import Launch
 from labrys.control.errors import ClusterError
+from labrys.control.scenario import set_up
 from labrys.control.sim.kernel.tcp import CLIENTS
 from labrys.control.sim.native import host, requirements
 from labrys.control.sim.native import launch as _launch
@@ -16,7 +17,6 @@ from labrys.control.sim.native.build import Schedule, kernel
 from labrys.control.sim.native.links import Links
 from labrys.control.sim.native.process import NativeProcess
 from labrys.control.sim.simulator import SECOND_NS
-from labrys.control.spec.scenario import set_up
 from labrys.control.spec.spec import Spec, stream
 from labrys.control.store.files.digests import Life, write_digests
 from labrys.control.store.provenance.record import project_of

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from labrys.checkers.fault_kinds import fault_kind
 from labrys.checkers.run.messages import FLOOD
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.sim.base_stage import BaseStage
 from labrys.control.sim.faults.variants import VARIANTS
 from labrys.control.sim.programs.environment import OwnEnvironment
@@ -13,7 +14,6 @@ from labrys.control.sim.programs.guest_choice import Guests, Native
 from labrys.control.sim.programs.machine import OwnMachine
 from labrys.control.sim.programs.system import simulated_system, system_file
 from labrys.control.sim.simulator import SECOND_NS
-from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec, native_fields
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems.roles.stack import parts_of

@@ -4,8 +4,8 @@ from collections.abc import Collection, Mapping
 from typing import Any
 
 from labrys.control.environments.backends import backend_of
-from labrys.control.spec.faults_notation import in_one_line
 from labrys.control.spec.project.secret_options import fields_without_secrets, learn_options
+from labrys.control.spec.yaml_file import in_one_line
 
 
 def defaults_for(

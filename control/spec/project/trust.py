@@ -24,7 +24,6 @@ import msgspec
 from labrys.control.base.secrets.masking import LABEL, MARK
 from labrys.control.base.stored_file import is_stored_run, read_stored
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.faults.upgrade import Upgrade
 from labrys.control.spec.project import git, places, seal, sources
 from labrys.control.spec.project.project import project_defaults
 from labrys.control.spec.project.tested import checkout_around, read_tested
@@ -260,9 +259,9 @@ def _real_places(file: Path) -> tuple[Path, Path]:
 def _commands(fields: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     """Yield the name and value of each option that a system may execute or pass to a shell."""
     given = [pair for field in places.OPTIONS for pair in _mapping(fields.get(field)).items()]
-    upgrades = [_mapping(fields.get("faults")).get(Upgrade.kind)]
+    upgrades = [_mapping(fields.get("faults")).get("upgrade")]
     for fault in map(_mapping, msgspec.to_builtins(fields.get("fault_plan") or ())):
-        if fault.get("kind") == Upgrade.kind:
+        if fault.get("kind") == "upgrade":
             upgrades += [fault.get("options"), fault.get("plan")]
     given += [("version", _mapping(each).get("to")) for each in upgrades]
     for name, value in given:

@@ -11,7 +11,7 @@ from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.run.availability import Availability
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.errors import UsageError
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 
 def judged(least: float, *, main: str, final: str = "") -> CheckResult:

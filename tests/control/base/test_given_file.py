@@ -10,8 +10,8 @@ from tests.control.judging.flags import reading
 from labrys.control.base.given_file import given_file
 from labrys.control.errors import UsageError
 from labrys.control.judging.offline.check import check_paths
+from labrys.control.scenario.plans import read_plan
 from labrys.control.spec.yaml_file import YamlFile
-from labrys.control.store.plans import read_plan
 
 HISTORY = b"""\
 {"type":"invoke","process":0,"f":"write","value":1}

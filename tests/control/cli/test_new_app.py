@@ -12,7 +12,7 @@ from labrys.control.cli.new.ci import job as new_ci
 from labrys.control.cli.new.ci import suite as _nightly_suite
 from labrys.control.cli.new.ci.trial import Trial
 from labrys.control.environments.docker.containers import compose, from_image
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 from labrys.control.suite.cells import read_suite
 
 pytestmark = pytest.mark.integration

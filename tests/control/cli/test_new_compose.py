@@ -12,7 +12,7 @@ from labrys.control.cli.new.command import write_for_compose
 from labrys.control.cli.new.compose import nodes_among, port_of
 from labrys.control.environments.docker.containers import compose
 from labrys.control.environments.docker.containers import from_image as images
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 from labrys.control.systems.builtin.etcd import Etcd
 from labrys.control.systems.registry import find_system
 

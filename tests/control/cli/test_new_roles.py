@@ -7,7 +7,7 @@ import pytest
 
 from labrys.control.cli.new.command import write_for_compose, write_job
 from labrys.control.environments.docker.containers import compose, from_image
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 from labrys.control.suite.cells import read_suite
 from labrys.control.systems.registry import find_system
 

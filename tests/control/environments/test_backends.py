@@ -10,7 +10,7 @@ import pytest
 from labrys.control.environments import backends as table
 from labrys.control.nemesis.events.events import EVENTS
 from labrys.control.nemesis.nemesis import PACKAGES
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 
 CONTROL = Path(table.__file__).parents[1]
@@ -65,7 +65,7 @@ def test_no_module_compares_the_name_of_an_environment():
         if may_name_one.search(text := path.read_text()) and compares_a_name(text)
     }
     # `placement` turns the flags into the environment, before there is a backend.
-    assert found == {*NOT_ABOUT_A_BACKEND, "spec/scenario/placement.py"}
+    assert found == {*NOT_ABOUT_A_BACKEND, "scenario/placement.py"}
 
 
 def test_every_backend_is_chosen_by_an_environment_and_a_system(tmp_path):

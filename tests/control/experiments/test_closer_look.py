@@ -17,7 +17,8 @@ from labrys.control.cli.replay import replay
 from labrys.control.errors import UsageError
 from labrys.control.experiments.debugging.command import Wish, look
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec.spec import resolve
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import resolve
 from labrys.control.store.run_directory import RunDirectory
 
 pytestmark = pytest.mark.integration
@@ -86,7 +87,7 @@ KILLS = [
 def stored(folder, **fields):
     spec = resolve({"env": "sim", "seed": 1, **fields})
     how = {"interruption": Interruption(), "say": lambda line: None, "draw": False}
-    return run_test(spec, folder, to_the_end=False, **how).run
+    return run_test(spec, folder, RunOptions(to_the_end=False, **how)).run
 
 
 def looked(run, **wish):

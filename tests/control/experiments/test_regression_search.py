@@ -23,8 +23,10 @@ from labrys.control.experiments.regression.variations import (
 )
 from labrys.control.experiments.shrinking.test_file import in_yaml
 from labrys.control.run.lifecycle import Outcome
-from labrys.control.spec.scenario import timing
-from labrys.control.spec.spec import read_spec, rerun_command, resolve
+from labrys.control.scenario import timing
+from labrys.control.scenario.rerun import rerun_command
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.spec_file import read_spec
 from labrys.control.store.run_directory import RunDirectory
 from labrys.node.storage.version import RELEASE
 
@@ -134,7 +136,7 @@ def search(tmp_path, monkeypatch):
     def searched(*ends, duration_s=300, env="sim", exactly=(VALID,), accepts=True):
         wide, played, said = chain(ends, repeat(ends[-1])), [], []
 
-        def run_test(spec, runs_dir, **more):
+        def run_test(spec, runs_dir, options=None):
             checks = [next(wide) if sort_of(spec) == WIDE else VALID] if played else exactly
             results = {
                 **{

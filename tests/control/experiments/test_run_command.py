@@ -8,7 +8,7 @@ import pytest
 
 from labrys.checkers.op import Op, OpType
 from labrys.control.experiments.single import _progress
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 
 class Terminal(io.StringIO):

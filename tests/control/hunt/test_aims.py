@@ -4,11 +4,11 @@ from pathlib import Path
 
 import pytest
 
-from labrys.control.base.interruption import Interruption
 from labrys.control.hunt import swarm
 from labrys.control.hunt.strategies import steady
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec.spec import resolve
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import resolve
 from labrys.control.systems.builtin.raftkv import RaftKv
 from labrys.control.systems.builtin.raftkv_aims import AIMS
 
@@ -34,9 +34,7 @@ def test_an_aim_reaches_its_rarest_state(
     rarest = AIMS[name].probes[0].label
     for seed in range(SEEDS_MAX):
         spec = swarm.vary(resolve(FIELDS), seed, FIELDS)
-        outcome = run_test(
-            spec, tmp_path, interruption=Interruption(), say=lambda line: None, draw=False
-        )
+        outcome = run_test(spec, tmp_path, RunOptions(draw=False))
         if rarest in outcome.results.probes:
             return
     pytest.fail(f"no run of {name} reached {rarest}")

@@ -9,7 +9,7 @@ from tests.whole_runs import labrys
 
 from labrys.control.errors import UsageError
 from labrys.control.hunt.swarm import vary
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 JOURNAL = Path(__file__).parent / "operated" / "journal.py"
 CUT_OFF = "{partition: {shapes: [minority], hold_s: 2, interval_s: 2}, trim: {every_writes: 5}}"

@@ -9,7 +9,7 @@ from tests.whole_runs import labrys
 
 from labrys.control.hunt.search.first_run import FIRST_RUN
 from labrys.control.hunt.trial import Trial
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 simulates = pytest.mark.integration(needs="simulator")
 SHORT = ("--no-swarm", "--time-limit", "1", "--rate", "20")

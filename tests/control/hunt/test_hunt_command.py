@@ -17,8 +17,8 @@ from labrys.control.hunt import command
 from labrys.control.hunt.tally import Tally
 from labrys.control.hunt.trial import Hunted, Trial
 from labrys.control.nemesis.nemesis import ALL
-from labrys.control.spec.spec import resolve
-from labrys.control.store import run_directory
+from labrys.control.scenario.resolve import resolve
+from labrys.control.store import new_run
 from labrys.node.probes import Probe
 
 pytestmark = pytest.mark.integration
@@ -97,7 +97,7 @@ def test_the_first_finding_ends_it_and_can_be_run_again(tmp_path: Path) -> None:
 
 
 def test_a_seed_that_is_ended_while_it_writes_its_first_files_leaves_no_run(tmp_path, monkeypatch):
-    monkeypatch.setattr(run_directory, "write_tested", lambda path, spec: sys.exit())
+    monkeypatch.setattr(new_run, "write_tested", lambda path, spec: sys.exit())
     with pytest.raises(SystemExit), unfinished_runs("hunt") as begun:
         Trial(resolve({"env": "sim"})).run(tmp_path, 1, begun)
     assert not runs(tmp_path)

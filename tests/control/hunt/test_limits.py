@@ -11,7 +11,7 @@ from labrys.control.cli.new.command import write
 from labrys.control.errors import UsageError
 from labrys.control.hunt.search.coverage_summary import _SWARM_LINE
 from labrys.control.hunt.swarm import vary
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 from labrys.control.systems.example.mydb import MyDb
 from labrys.control.systems.registry import find_system
 

@@ -5,8 +5,8 @@ from tests.control.hunt.test_small_seeds import MYDB, seeds
 from tests.control.hunt.test_strategies import CARDS, JOURNAL, SERVICES
 
 from labrys.control.hunt.swarm import vary
-from labrys.control.spec.scenario.timing import is_under_load
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.timing import is_under_load
 
 pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("assumed_kernel")]
 

@@ -11,7 +11,7 @@ from tests.control.sim.moves.test_moves_runs import RAFT
 
 from labrys.control.hunt.strategies.pairs import remaining_groups
 from labrys.control.hunt.swarm import vary
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 from labrys.control.suite.every_workload import trial_of_any
 
 pytestmark = pytest.mark.usefixtures("assumed_kernel")

@@ -17,8 +17,8 @@ from labrys.control.base.forking import children
 from labrys.control.errors import UsageError
 from labrys.control.hunt.dask import own_files as choice
 from labrys.control.hunt.dask.own_files import own_files
+from labrys.control.scenario.resolve import resolve
 from labrys.control.sim.programs.requirements import isolated
-from labrys.control.spec.spec import resolve
 
 pytestmark = pytest.mark.integration(needs="simulator")
 

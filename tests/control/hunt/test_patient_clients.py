@@ -9,8 +9,8 @@ from tests.whole_runs import labrys
 from labrys.control.cli.new.ci import suite as _nightly_suite
 from labrys.control.errors import UsageError
 from labrys.control.hunt.swarm import vary
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
 
 JOURNAL = Path(__file__).parent / "operated" / "journal.py"
 TEST = {"system": str(JOURNAL), "env": "sim", "nodes": 3, "seed": 1}

@@ -11,7 +11,7 @@ from labrys.control.hunt.search.stated_promises import lines
 from labrys.control.hunt.strategies.subject import Subject, wanted_kinds
 from labrys.control.hunt.swarm import vary
 from labrys.control.hunt.workers.shared_set_ups import with_shared_set_up
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 pytestmark = pytest.mark.usefixtures("assumed_kernel")
 

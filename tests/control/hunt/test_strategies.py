@@ -13,7 +13,7 @@ from labrys.control.hunt import command
 from labrys.control.hunt.strategies import subject, table
 from labrys.control.hunt.swarm import strategy_and_test, vary
 from labrys.control.hunt.trial import Trial
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 pytestmark = pytest.mark.usefixtures("assumed_kernel")
 

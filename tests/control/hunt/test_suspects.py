@@ -18,7 +18,7 @@ from labrys.control.hunt.trial import Hunted, Trial
 from labrys.control.hunt.workers import real_pool
 from labrys.control.judging.deadline import out_of_time
 from labrys.control.judging.failures.suspects import suspect_checks
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 from labrys.control.store.run_directory import RunDirectory
 
 TRIAL = Trial(resolve({"env": "sim", "nodes": 3, "seed": 1}))

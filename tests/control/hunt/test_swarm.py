@@ -10,8 +10,8 @@ from labrys.control.hunt.strategies.subject import ROUTINE
 from labrys.control.hunt.swarm import vary
 from labrys.control.nemesis.nemesis import PACKAGES
 from labrys.control.nemesis.timing.schedule import Rounds, Timetable
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.systems.builtin.raftkv_swarm import LIMITS, SYSTEM_OPTIONS
 from labrys.control.systems.example import mydb
 

@@ -17,8 +17,8 @@ from tests.whole_runs import labrys
 from labrys.control.environments.scripts import search_path
 from labrys.control.hunt.strategies.subject import NO_GATES
 from labrys.control.hunt.swarm import vary
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.suite.every_workload import trial_of_any
 
 

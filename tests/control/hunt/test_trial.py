@@ -9,7 +9,7 @@ from labrys.checkers.checker import Limits
 from labrys.checkers.verdict import Verdict
 from labrys.control.hunt.trial import MOVES_MAX, Trial
 from labrys.control.judging import judge
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 
 @pytest.mark.integration

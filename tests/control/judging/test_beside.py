@@ -12,8 +12,9 @@ from tests.whole_runs import eventually
 
 from labrys.checkers.op import Op, OpType
 from labrys.control.judging.live import Beside, print_first_violation
-from labrys.control.spec.spec import resolve
-from labrys.control.store.run_directory import Recorder, create_run
+from labrys.control.scenario.resolve import resolve
+from labrys.control.store.new_run import create_run
+from labrys.control.store.recorder import Recorder
 
 pytestmark = pytest.mark.integration
 

@@ -10,8 +10,8 @@ from tests.control.judging.flags import reading
 from labrys.checkers.verdict import Verdict
 from labrys.control.errors import UsageError
 from labrys.control.judging.offline.check import check_paths
-from labrys.control.spec.spec import resolve
-from labrys.control.store.run_directory import create_run
+from labrys.control.scenario.resolve import resolve
+from labrys.control.store.new_run import create_run
 
 KV = """\
 {:process 0, :type :invoke, :f :get, :key "7", :value nil}

@@ -14,8 +14,8 @@ from tests.control.judging.flags import reading
 import labrys.checkers
 from labrys.control.cli.check import check
 from labrys.control.errors import UsageError
-from labrys.control.spec.spec import resolve
-from labrys.control.store.run_directory import create_run
+from labrys.control.scenario.resolve import resolve
+from labrys.control.store.new_run import create_run
 
 
 def run(*words: str | Path) -> tuple[int, str]:

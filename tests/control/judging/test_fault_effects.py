@@ -19,7 +19,7 @@ from labrys.control.nemesis.faults.own import package_of
 from labrys.control.nemesis.ledger import Ledger, read_ledger
 from labrys.control.nemesis.nemesis import Nemesis, packages_for, parse_faults
 from labrys.control.nemesis.package import Outcome
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 from labrys.control.systems.user_code.own_fault import Fault
 
 NODES = ["n1", "n2", "n3"]

@@ -8,10 +8,10 @@ from labrys.checkers.checker import Limits
 from labrys.checkers.history import History
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import CheckResult, Verdict
-from labrys.control.base.interruption import Interruption
 from labrys.control.judging.first_seen import first_seen_by
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec.spec import resolve
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import resolve
 
 SPEC = resolve({"env": "sim", "seed": 1})
 INVALID = CheckResult(Verdict.INVALID, "wrong")
@@ -48,9 +48,8 @@ def test_without_invariants_a_run_is_judged_by_what_clients_saw(tmp_path: Path) 
     found = {}
     for no_invariants in (False, True):
         outcome = run_test(
-            resolve({**fields, "no_invariants": no_invariants}),
-            tmp_path, interruption=Interruption(), say=lambda line: None, draw=False,
-        )  # fmt: skip
+            resolve({**fields, "no_invariants": no_invariants}), tmp_path, RunOptions(draw=False)
+        )
         found[no_invariants] = outcome.results.as_dict()
     assert found[False]["first_seen_by"] == "invariants"
     assert found[False]["duration_s"] < 3

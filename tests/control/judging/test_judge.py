@@ -12,7 +12,7 @@ from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
 from labrys.control.errors import UsageError
 from labrys.control.judging.judge import judge_run
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 ONE, OTHER = {"applied": 5, "state_hash": "x"}, {"applied": 5, "state_hash": "y"}
 

@@ -22,13 +22,14 @@ from labrys.checkers.long.register import Unfit
 from labrys.checkers.long.stream import Stream
 from labrys.checkers.run.quantiles import SHARES, Sample, quantile
 from labrys.checkers.verdict import CheckResult, Verdict
-from labrys.control.base.interruption import Interruption
 from labrys.control.judging import judge
 from labrys.control.judging.long import in_pieces, long_run, memory, strategies
 from labrys.control.judging.offline.check import check_paths
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec.spec import resolve
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.stored import spec_of
 from labrys.control.store.files import history_files
 from labrys.control.store.run_directory import RunDirectory
 
@@ -37,7 +38,7 @@ RUNS = sorted(path.parent for path in STORED.glob("2209df6/results/*/2*/results.
 
 def judged(run: RunDirectory, *, as_long: bool) -> dict[str, CheckResult]:
     return judge.judge_run(
-        run.spec(),
+        spec_of(run),
         LongHistory(run.history) if as_long else run.read_history(),
         faults=read_ledger(run.ledger),
         logs=run.node_logs(),
@@ -152,7 +153,7 @@ def test_violation_in_a_long_run_is_found_and_explained(
         {"env": "sim", "seed": 1, "nodes": 3, "bug": "stale-read", "time_limit": 3.0}
         | {"faults": ["partition"], "fault_interval": 1.0, "no_invariants": True}
     )
-    outcome = run_test(spec, tmp_path, interruption=Interruption(), say=lambda line: None)
+    outcome = run_test(spec, tmp_path, RunOptions())
     assert isinstance(outcome.run.stored_history(), LongHistory)
     found = outcome.results.as_dict()["checkers"]["linearizable"]
     assert found["verdict"] == "invalid"
@@ -187,7 +188,7 @@ def test_a_compressed_long_run_ends_as_a_short_one_does(
         {"env": "sim", "seed": 1, "nodes": 3, "rate": "max", "concurrency": 4}
         | {"faults": ["kill"], "fault_interval": 0.5, "time_limit": 2.0}
     )
-    run = partial(run_test, spec, tmp_path, interruption=Interruption(), say=print, draw=False)
+    run = partial(run_test, spec, tmp_path, RunOptions(say=print, draw=False))
     short = run()
     monkeypatch.setattr(long_history, "LONG_BYTES", 10_000)
     monkeypatch.setattr(history_files, "PLAIN_BYTES_MAX", 10_000)

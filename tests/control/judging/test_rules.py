@@ -27,7 +27,7 @@ from labrys.control.judging import judge
 from labrys.control.judging.rules.causes import hint_at_cache
 from labrys.control.judging.rules.order import EXPLANATIONS
 from labrys.control.judging.rules.remarks import LOG, Awaited, Ending, Remark, Wait
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 SPEC = resolve({"env": "sim", "nodes": 3, "seed": 1, "no_invariants": True})
 

@@ -8,7 +8,7 @@ import pytest
 from labrys.control.cli.main import main
 from labrys.control.experiments import single as command
 from labrys.control.hunt.swarm import vary
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 NODE = str(Path(__file__).with_name("node.py"))
 

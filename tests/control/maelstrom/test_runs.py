@@ -11,6 +11,7 @@ import pytest
 from tests.whole_runs import WholeRun, eventually, labrys
 
 from labrys import cluster
+from labrys.control.scenario.stored import spec_of
 from labrys.control.store.run_directory import find_run
 
 pytestmark = pytest.mark.integration
@@ -177,7 +178,8 @@ def test_a_moved_run_finds_the_files_in_its_command_and_names_a_missing_program(
     assert labrys("maelstrom", "test", "--bin", "./node.py stale", *flags).returncode == 1
     monkeypatch.chdir(mine := ci.rename(tmp_path / "my copy"))
     assert (
-        find_run("latest", mine / "runs").spec().system_options["bin"] == f"'{mine}/node.py' stale"
+        spec_of(find_run("latest", mine / "runs")).system_options["bin"]
+        == f"'{mine}/node.py' stale"
     )
     (mine / "node.py").unlink()
     said = labrys("shrink", "latest")

@@ -7,7 +7,7 @@ from tests.results import results_from
 from labrys import __version__
 from labrys.control.judging.offline.stored_scenario import stored_scenario
 from labrys.control.migrations.missing import Missing
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 from labrys.control.store.run_directory import RunDirectory
 
 EARLIEST = {Missing.STALE_READS, Missing.FOLLOWERS, Missing.MEANING_OF_ERRORS, Missing.BALANCES}

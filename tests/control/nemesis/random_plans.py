@@ -17,7 +17,8 @@ from labrys.control.nemesis.disks.layer import Layer
 from labrys.control.nemesis.ledger import Ledger, read_ledger
 from labrys.control.nemesis.nemesis import Nemesis, build_packages
 from labrys.control.nemesis.package import FaultPackage
-from labrys.control.nemesis.timing.fault_plan import PlannedFault, check_plan
+from labrys.control.nemesis.timing.fault_plan import check_plan
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
 
 Seen = dict[str, Any]
 """What is true of one node. An aspect that cannot be observed is left out."""

@@ -17,7 +17,6 @@ import yaml
 from tests.control.nemesis.test_rounds import SECOND, faults, kind, starts
 
 from labrys.checkers.op import NEMESIS, Op, OpType
-from labrys.control.base.interruption import Interruption
 from labrys.control.errors import UsageError
 from labrys.control.experiments.shrinking.smaller import explicit, with_faults
 from labrys.control.nemesis.events.watches import RequestWatch, Wish
@@ -28,7 +27,11 @@ from labrys.control.nemesis.timing.pace import InRounds, Pace
 from labrys.control.nemesis.timing.progress import Progress
 from labrys.control.nemesis.timing.schedule import Timetable
 from labrys.control.run.lifecycle import Outcome, run_test
-from labrys.control.spec.spec import Spec, rerun_command, resolve, to_yaml
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.rerun import rerun_command
+from labrys.control.scenario.resolve import resolve
+from labrys.control.spec.spec import Spec
+from labrys.control.spec.writing import to_yaml
 from labrys.workloads import generator as gen
 from labrys.workloads.generator.simulate import simulate
 
@@ -155,7 +158,7 @@ def test_on_real_nodes_a_fault_waits_for_a_request_to_its_target() -> None:
 
 
 def played(spec: Spec, folder: Path) -> Outcome:
-    return run_test(spec, folder, interruption=Interruption(), say=lambda _: None, draw=False)
+    return run_test(spec, folder, RunOptions(draw=False))
 
 
 def events_of(outcome: Outcome) -> list[dict[str, Any]]:

@@ -9,7 +9,8 @@ from labrys.control.experiments.single import without_impossible
 from labrys.control.nemesis.disks import layer
 from labrys.control.nemesis.faults.pause import Pause
 from labrys.control.nemesis.nemesis import assert_possible
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.timing import fault_options
 
 
 @pytest.mark.parametrize(
@@ -73,4 +74,4 @@ def test_a_plan_with_an_unknown_event_is_refused() -> None:
 def test_a_listed_power_failure_keeps_the_options_that_set_up_the_disks(field) -> None:
     disks = {"names": "posix", "lie": True, "writeback_ms": 50.0}
     fault = {"at_s": 1, "hold_s": 1, "kind": "power", field: disks}
-    assert resolve({"env": "sim", "fault_plan": [fault]}).fault_options == {"power": disks}
+    assert fault_options(resolve({"env": "sim", "fault_plan": [fault]})) == {"power": disks}

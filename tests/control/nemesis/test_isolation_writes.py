@@ -5,8 +5,8 @@ from types import SimpleNamespace
 import pytest
 
 from labrys.checkers.op import OpType
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
 from labrys.workloads import generator
 from labrys.workloads.generator.simulate import simulate
 

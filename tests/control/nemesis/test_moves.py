@@ -8,10 +8,14 @@ import pytest
 import yaml
 
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.timing.moves import moves
+from labrys.control.nemesis.timing.moves import checks, moves
 from labrys.control.nemesis.timing.moves.drawn_moves import drawn_moves
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import read_spec, rerun_command, resolve, to_yaml
+from labrys.control.nemesis.timing.moves.marks import mark_of, number_of
+from labrys.control.scenario.rerun import rerun_command
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.spec_file import read_spec
+from labrys.control.spec.writing import to_yaml
 
 BASE = {"env": "sim", "nodes": 3, "seed": 1}
 
@@ -38,7 +42,7 @@ def under(kind, **options):
 )
 def test_drawn_moves_are_valid_and_use_each_kind_that_they_can(kinds, has_minority):
     drawn = drawn_moves(200, kinds, random.Random(1), has_minority=has_minority, has_files=True)
-    moves.check(drawn, kinds, has_minority=has_minority)
+    checks.check(drawn, kinds, has_minority=has_minority)
     usable = {kind for kind in kinds if has_minority or kind not in ("partition", "pause")}
     assert set().union(*(move.kinds for move in drawn)) == usable
 
@@ -149,9 +153,9 @@ def test_mistakes_are_refused(fields, words):
 
 def test_the_history_marks_each_move_with_its_fields():
     move = moves.Move(away=("kill",), writes=3)
-    mark = msgspec.json.decode(msgspec.json.encode(moves.mark_of(4, move).value))
+    mark = msgspec.json.decode(msgspec.json.encode(mark_of(4, move).value))
     assert mark == {"move": 4, "away": ["kill"], "writes": 3}
-    assert moves.number_of(moves.mark_of(4, move)) == 4
+    assert number_of(mark_of(4, move)) == 4
 
 
 @pytest.mark.parametrize("options", [{"at": ["time"]}, {"at": ["ack"], "optional": True}])

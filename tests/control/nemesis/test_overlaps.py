@@ -15,7 +15,7 @@ from labrys.checkers.op import OpType
 from labrys.control.nemesis.faults.own import package_of
 from labrys.control.nemesis.ledger import Ledger, read_ledger
 from labrys.control.nemesis.nemesis import Nemesis
-from labrys.control.nemesis.timing.fault_plan import PlannedFault
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
 from labrys.control.systems.user_code.own_fault import Fault
 
 KINDS = (

@@ -15,7 +15,6 @@ from labrys.control.environments.process import State
 from labrys.control.experiments.replay.replay import as_recorded
 from labrys.control.nemesis.ledger import Ledger
 from labrys.control.nemesis.nemesis import Nemesis, build_packages
-from labrys.control.nemesis.timing.fault_plan import PlannedFault
 from labrys.control.nemesis.timing.owed import (
     Owed,
     Retries,
@@ -23,6 +22,7 @@ from labrys.control.nemesis.timing.owed import (
     first_steps,
     listed_steps,
 )
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
 from labrys.control.nemesis.timing.schedule import Timetable
 from labrys.control.store.run_directory import RunDirectory
 from labrys.workloads import generator

@@ -14,8 +14,8 @@ from labrys.control.nemesis.faults.own import package_of
 from labrys.control.nemesis.ledger import Ledger
 from labrys.control.nemesis.nemesis import assert_possible, build_packages, packages_for
 from labrys.control.run.heal.own_faults import undo_own
-from labrys.control.spec.spec import resolve
-from labrys.control.store.run_directory import create_run
+from labrys.control.scenario.resolve import resolve
+from labrys.control.store.new_run import create_run
 from labrys.control.systems.user_code.own_fault import Fault, name_of
 
 FILE = """\

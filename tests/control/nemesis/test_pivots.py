@@ -15,7 +15,9 @@ from labrys.control.nemesis.timing.pace import InRounds, Pace
 from labrys.control.nemesis.timing.pivots import STYLES, Pivots
 from labrys.control.nemesis.timing.progress import Progress
 from labrys.control.nemesis.timing.schedule import Timetable
-from labrys.control.spec.spec import node_names, rerun_command, resolve
+from labrys.control.scenario.rerun import rerun_command
+from labrys.control.scenario.resolve import resolve
+from labrys.control.spec.spec import node_names
 from labrys.workloads import generator as gen
 from labrys.workloads.generator.simulate import simulate
 

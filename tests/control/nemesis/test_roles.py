@@ -12,10 +12,11 @@ from labrys.control.nemesis.faults.partition import SHAPES
 from labrys.control.nemesis.nemesis import build_packages
 from labrys.control.nemesis.network.net import Mute, Net
 from labrys.control.nemesis.targets.nodes import ALL_TARGETS
-from labrys.control.nemesis.timing.fault_plan import PlannedFault, play
+from labrys.control.nemesis.timing.fault_plan import play
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
 from labrys.control.report.labels import plan_text
+from labrys.control.scenario.resolve import resolve
 from labrys.control.spec.faults_notation import faults_notation, parse_faults_notation
-from labrys.control.spec.spec import resolve
 from labrys.control.systems.registry import find_system
 
 DB, APP = ("db1", "db2", "db3"), ("app1", "app2")

@@ -14,10 +14,14 @@ from tests.control.nemesis.nemesis_fakes import FIVE, FakeEnvironment, FakeSyste
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import build_packages, parse_faults
-from labrys.control.nemesis.timing.fault_plan import PlannedFault, faults_of, play
+from labrys.control.nemesis.timing.fault_plan import faults_of, play
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
 from labrys.control.nemesis.timing.schedule import Rounds, Timetable, compose
-from labrys.control.spec.spec import read_spec, rerun_command, resolve, to_yaml
-from labrys.control.store.plans import read_plan
+from labrys.control.scenario.plans import read_plan
+from labrys.control.scenario.rerun import rerun_command
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.spec_file import read_spec
+from labrys.control.spec.writing import to_yaml
 from labrys.workloads import generator as gen
 from labrys.workloads.generator import Generator
 from labrys.workloads.generator.simulate import simulate

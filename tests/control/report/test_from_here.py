@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from labrys.control.report.from_here import from_here
-from labrys.control.spec.spec import read_spec
+from labrys.control.scenario.spec_file import read_spec
 from labrys.control.store.results import Results
 from labrys.control.store.run_files import RunFiles
 

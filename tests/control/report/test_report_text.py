@@ -16,8 +16,8 @@ from labrys.control.report.data.build import report_data
 from labrys.control.report.terminal import text
 from labrys.control.report.terminal.anomaly_text import story
 from labrys.control.report.terminal.lanes import lanes
+from labrys.control.store.recorder import Recorder
 from labrys.control.store.results import decode_results
-from labrys.control.store.run_directory import Recorder
 from labrys.control.store.run_files import Results, read_run
 
 

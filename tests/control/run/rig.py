@@ -14,7 +14,8 @@ from labrys.control.environments import registry as environments
 from labrys.control.environments.process import State
 from labrys.control.run.deployment import deployment
 from labrys.control.run.lifecycle import Outcome, run_test
-from labrys.control.spec.spec import resolve
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import resolve
 
 
 class Rig:
@@ -47,11 +48,13 @@ class Rig:
         return run_test(
             resolve(fields),
             self.runs_dir,
-            interruption=self.interruption,
-            say=self.say,
-            watch=watch,
-            leave_cluster=leave_cluster,
-            to_the_end=to_the_end,
+            RunOptions(
+                interruption=self.interruption,
+                say=self.say,
+                watch=watch,
+                leave_cluster=leave_cluster,
+                to_the_end=to_the_end,
+            ),
         )
 
     def say(self, line: str) -> None:

@@ -12,8 +12,8 @@ from labrys.control.base.interruption import Interruption
 from labrys.control.judging.long import memory
 from labrys.control.run.steps import capacity
 from labrys.control.run.steps.stop import Reason, Stop
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
 
 WEAK = {"workload": "list-append", "workload_options": {"level": "serializable"}}
 

@@ -5,10 +5,10 @@ from pathlib import Path
 import pytest
 
 import labrys
-from labrys.control.base.interruption import Interruption
 from labrys.control.report.terminal.text import reason
 from labrys.control.run import lifecycle
-from labrys.control.spec.spec import resolve
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import resolve
 
 pytestmark = pytest.mark.integration(needs="simulator")
 
@@ -42,9 +42,7 @@ def short_waits(monkeypatch):
 @pytest.mark.parametrize(("flaw", "verdict", "words"), CASES)
 def test_a_run_finds_what_only_a_write_after_the_heal_shows(tmp_path, flaw, verdict, words):
     spec = resolve(SYSTEM | LISTED | {"seed": 1, "system_options": {"flaw": flaw}})
-    results = lifecycle.run_test(
-        spec, tmp_path, interruption=Interruption(), say=lambda line: None, draw=False
-    ).results
+    results = lifecycle.run_test(spec, tmp_path, RunOptions(draw=False)).results
     assert results.verdict == verdict
     assert words in reason(results)
 
@@ -71,8 +69,6 @@ def test_node_whose_last_cas_failed_has_to_answer_one(tmp_path, flaw, verdict, w
     ]
     fields = {"seed": 1, "system_options": {"flaw": flaw}}
     spec = resolve(SYSTEM | LISTED | fields | {"operations": LISTED["operations"] + operations})
-    results = lifecycle.run_test(
-        spec, tmp_path, interruption=Interruption(), say=lambda line: None, draw=False
-    ).results
+    results = lifecycle.run_test(spec, tmp_path, RunOptions(draw=False)).results
     assert results.verdict == verdict
     assert words in reason(results)

@@ -8,7 +8,6 @@ import pytest
 
 from labrys.checkers.history import HEAL
 from labrys.checkers.op import Op, OpType
-from labrys.control.base.interruption import Interruption
 from labrys.control.errors import UsageError
 from labrys.control.experiments.replay.replay import as_recorded, compared
 from labrys.control.experiments.shrinking.smaller import explicit
@@ -16,7 +15,12 @@ from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.storage.corrupt_plan import FLIP
 from labrys.control.nemesis.timing.fault_plan import at_their_places
 from labrys.control.run.lifecycle import Outcome, run_test
-from labrys.control.spec.spec import Spec, rerun_command, resolve, to_yaml
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.rerun import rerun_command
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.stored import spec_of
+from labrys.control.spec.spec import Spec
+from labrys.control.spec.writing import to_yaml
 
 pytestmark = pytest.mark.integration
 
@@ -26,7 +30,7 @@ LEADER_ONLY = str(Path(__file__).with_name("leader_only.py"))
 
 
 def run(spec: Spec, folder: Path) -> Outcome:
-    return run_test(spec, folder, interruption=Interruption(), say=lambda line: None, draw=False)
+    return run_test(spec, folder, RunOptions(draw=False))
 
 
 def small(folder: Path, **fields: Any) -> Outcome:
@@ -56,7 +60,7 @@ def test_workers_move_but_no_process_does(moved: Outcome) -> None:
 
 
 def test_its_spec_and_its_lists_repeat_it(moved: Outcome, tmp_path: Path) -> None:
-    assert compared(moved.run, run(moved.run.spec(), tmp_path).run).startswith("identical")
+    assert compared(moved.run, run(spec_of(moved.run), tmp_path).run).startswith("identical")
     listed = resolve(msgspec.to_builtins(explicit(moved.run)))
     assert main_phase(run(listed, tmp_path)) == main_phase(moved)
     assert as_recorded(moved.run, "netns").fault_rounds is None

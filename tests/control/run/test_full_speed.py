@@ -5,9 +5,9 @@ import json
 import pytest
 from tests.whole_runs import WholeRun, labrys
 
-from labrys.control.base.interruption import Interruption
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec.spec import resolve
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import resolve
 
 pytestmark = pytest.mark.integration
 
@@ -57,7 +57,7 @@ def test_old_queues_are_emptied_at_once(tmp_path, bug, verdict):
         "no_invariants": True,
         "workload_options": {"ops_per_key": 12},
     }
-    outcome = run_test(resolve(fields), tmp_path, interruption=Interruption(), say=lambda _: None)
+    outcome = run_test(resolve(fields), tmp_path, RunOptions())
     assert outcome.results.checkers["total-queue"].verdict == verdict
     drains = [one for one in outcome.run.read_history() if one.f == "drain"]
     assert all(one.is_ok for one in drains)

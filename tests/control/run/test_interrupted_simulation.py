@@ -10,8 +10,9 @@ import pytest
 
 from labrys.control.base.interruption import Interruption
 from labrys.control.run.lifecycle import run_test
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import resolve
 from labrys.control.sim.simulator import World
-from labrys.control.spec.spec import resolve
 
 NTH = 5
 """Some nodes run by then."""
@@ -44,6 +45,6 @@ def test_a_signal_between_two_steps_of_the_simulation_ends_the_run_in_order(
     monkeypatch.setattr(World, "spawn", spawn)
     with Interruption().installed() as interruption:
         spec = resolve({"env": "sim", "nodes": 3, "time_limit": 5, "seed": 1})
-        outcome = run_test(spec, tmp_path, interruption=interruption, say=lambda line: None)
+        outcome = run_test(spec, tmp_path, RunOptions(interruption=interruption))
     assert outcome.exit_code == 130
     assert outcome.results.interrupted

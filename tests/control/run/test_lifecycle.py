@@ -26,8 +26,8 @@ from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.nemesis import Nemesis
 from labrys.control.run import lifecycle
 from labrys.control.run.lifecycle import Outcome
-from labrys.control.spec.spec import resolve
-from labrys.control.store.plans import read_plan
+from labrys.control.scenario.plans import read_plan
+from labrys.control.scenario.resolve import resolve
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems.builtin.raftkv import RaftKv
 

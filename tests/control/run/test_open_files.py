@@ -5,10 +5,10 @@ import resource
 import pytest
 
 from labrys.control.base.host.open_files import make_room_for
-from labrys.control.base.interruption import Interruption
 from labrys.control.errors import MachineError
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec.spec import resolve
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import resolve
 
 
 def limited(monkeypatch, soft, hard):
@@ -32,5 +32,5 @@ def test_too_many_clients_leave_no_run(tmp_path, monkeypatch):
     limited(monkeypatch, 1_024, 1_024)
     spec = resolve({"env": "netns", "concurrency": 1_100})
     with pytest.raises(MachineError, match="ulimit -Hn"):
-        run_test(spec, tmp_path, interruption=Interruption(), say=print)
+        run_test(spec, tmp_path, RunOptions(say=print))
     assert not [*tmp_path.iterdir()]

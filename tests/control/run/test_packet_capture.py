@@ -11,7 +11,7 @@ from tests.whole_runs import labrys
 
 from labrys.control.errors import UsageError
 from labrys.control.run.diagnostics.node_capture import OwnTraffic
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 
 def packets_in(file):

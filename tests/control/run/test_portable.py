@@ -21,17 +21,15 @@ from labrys.control.report.from_here import from_here
 from labrys.control.report.terminal.text import run_page
 from labrys.control.run.diagnostics.tested import record_tested
 from labrys.control.run.versions import changed_between, changed_here
+from labrys.control.scenario.rerun import rerun_command
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.spec_file import read_spec
+from labrys.control.scenario.stored import spec_as_it_was, spec_of
 from labrys.control.spec.project.tested import read_tested
-from labrys.control.spec.spec import read_spec, rerun_command, resolve
+from labrys.control.store.new_run import create_run, create_run_without_spec
 from labrys.control.store.provenance import git as _git
 from labrys.control.store.provenance.record import write_tested
-from labrys.control.store.run_directory import (
-    RunDirectory,
-    all_runs,
-    create_run,
-    create_run_without_spec,
-    find_run,
-)
+from labrys.control.store.run_directory import RunDirectory, all_runs, find_run
 from labrys.control.store.run_files import read_run
 from labrys.control.systems.install import checksums
 from labrys.control.systems.registry import find_system
@@ -205,7 +203,7 @@ def test_further_seeds_neither_ask_git_nor_read_the_program(project, monkeypatch
 def test_without_its_project_a_run_has_the_python_files_of_its_test(project, monkeypatch):
     run = without_project(installed(), project, monkeypatch)
     before = sorted(run.path.rglob("*"))
-    assert find_system(run.spec_as_it_was().system).port == 7
+    assert find_system(spec_as_it_was(run).system).port == 7
     spec, (said,) = repeated(run)
     assert said.startswith("using the Python files stored with the run")
     assert Path(spec.system).with_name("service.py").read_text() == FILES["tests/service.py"]
@@ -240,7 +238,7 @@ def test_a_test_with_a_cluster_can_be_checked_and_says_how_to_repeat_it(project,
     run = create_run_without_spec(Path("runs"), resolve({"system": "tests/db.py"}))
     run.write_results(results_from({**INVALID, "rerun": "pytest test_db.py"}))
     run = without_project(run, project, monkeypatch)
-    assert find_system(run.spec_as_it_was().system).port == 7
+    assert find_system(spec_as_it_was(run).system).port == 7
     with pytest.raises(UsageError, match=r"in the folder of its project run: pytest test_db\.py"):
         repeated(run)
 
@@ -255,7 +253,7 @@ def test_a_program_that_is_missing_is_named_with_the_commit_that_has_it(project,
     run = without_project(run, project, monkeypatch)
     with pytest.raises(UsageError, match=f"needs bin/db, .* in a checkout of commit {head[:10]}"):
         repeated(run)
-    assert run.spec_as_it_was().nodes == 1, "it can be checked"
+    assert spec_as_it_was(run).nodes == 1, "it can be checked"
 
 
 @pytest.mark.parametrize("damage", [b"", b"PK\x05\x06", b"{"])
@@ -267,7 +265,7 @@ def test_damaged_records_leave_what_earlier_releases_kept(project, monkeypatch, 
     assert "notice: tested.json is damaged" in run_page(run.path)
     run = without_project(run, project, monkeypatch)
     with pytest.raises(UsageError, match=r"was run in: .*portable_lib.* the folder of its project"):
-        run.spec()
+        spec_of(run)
 
 
 def test_an_archive_unpacks_nothing_outside_of_its_folder(project, monkeypatch, tmp_path):
@@ -275,7 +273,7 @@ def test_an_archive_unpacks_nothing_outside_of_its_folder(project, monkeypatch, 
     with zipfile.ZipFile(run.path / "sources.zip", "a") as sources:
         for name in ("../outside.py", f"{tmp_path}/outside.py"):
             sources.writestr(zipfile.ZipInfo(name), "")
-    run.spec()
+    spec_of(run)
     assert not [*tmp_path.rglob("outside.py")]
 
 
@@ -313,9 +311,9 @@ def test_a_project_that_was_copied_has_its_own_files(project, monkeypatch, tmp_p
     copy = Path(shutil.copytree(project, tmp_path / "copy", symlinks=True))
     monkeypatch.chdir(tmp_path)
     with trusting():
-        assert RunDirectory(copy / inside).spec().system == str(copy / "tests/db.py")
+        assert spec_of(RunDirectory(copy / inside)).system == str(copy / "tests/db.py")
     monkeypatch.chdir(copy)
-    assert RunDirectory(project / inside).spec().system == str(project / "tests/db.py")
+    assert spec_of(RunDirectory(project / inside)).system == str(project / "tests/db.py")
 
 
 def test_a_compose_file_moves_with_its_project_and_is_not_kept(project, monkeypatch):
@@ -353,8 +351,8 @@ def test_another_image_is_named(project):
         "a": "sha256:id-of-folder-a"
     }
     first, second = installed(), installed()
-    write_tested(first.path, first.spec(), images=images_of([node, pulled]))
-    write_tested(second.path, second.spec(), images={"db:7": "sha256:bb"})
+    write_tested(first.path, spec_of(first), images=images_of([node, pulled]))
+    write_tested(second.path, spec_of(second), images={"db:7": "sha256:bb"})
     assert changed_between(first, second) == ["image db:7 (sha256:aa, now sha256:bb)"]
 
 

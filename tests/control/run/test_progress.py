@@ -10,12 +10,12 @@ from tests.whole_runs import eventually
 
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.op import NEMESIS, Op, OpType
-from labrys.control.base.interruption import Interruption
-from labrys.control.cli.stored_runs.inspect_runs import show_run
+from labrys.control.cli.stored_runs.show import show_run
 from labrys.control.report.terminal.status import status_of
 from labrys.control.run.lifecycle import run_test
+from labrys.control.run.options import RunOptions
 from labrys.control.run.steps import progress as writer
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 from labrys.control.store.files.progress import PROGRESS, Tally
 from labrys.control.store.files.resources import RESOURCES, Usage
 from labrys.control.store.files.samples import append_sample
@@ -95,6 +95,6 @@ def test_a_simulated_run_reports_its_phases_and_leaves_no_samples(tmp_path):
             phases.append(status_of(tmp_path / "latest").phase)
 
     spec = resolve({"env": "sim", "seed": 1, "nodes": 1, "time_limit": 1})
-    run = run_test(spec, tmp_path, interruption=Interruption(), say=print, watch=watch).run
+    run = run_test(spec, tmp_path, RunOptions(say=print, watch=watch)).run
     assert phases[:3] == ["main", "heal", "final"]
     assert not {PROGRESS, RESOURCES} & {path.name for path in run.path.iterdir()}

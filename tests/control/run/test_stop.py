@@ -5,15 +5,18 @@ import pytest
 from labrys.checkers.history import FINAL
 from labrys.control.base.interruption import Interruption
 from labrys.control.run.lifecycle import run_test
+from labrys.control.run.options import RunOptions
 from labrys.control.run.steps.stop import Reason, Stop
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 TEST = {"env": "sim", "nodes": 3, "faults": [], "time_limit": 1, "rate": 100, "seed": 3}
 
 
 def run(tmp_path, interruption, fields=None, **arguments):
     spec = resolve(TEST | (fields or {}))
-    return run_test(spec, tmp_path, interruption=interruption, say=print, draw=False, **arguments)
+    return run_test(
+        spec, tmp_path, RunOptions(interruption=interruption, say=print, draw=False, **arguments)
+    )
 
 
 def test_withdrawing_one_reason_leaves_the_others():

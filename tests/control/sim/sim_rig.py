@@ -5,9 +5,9 @@ from contextlib import contextmanager
 from typing import Any
 
 from labrys.control.nemesis.package import FaultPackage, Outcome, Planned
+from labrys.control.scenario.resolve import resolve
 from labrys.control.sim.raftkv.machine import Machine
 from labrys.control.sim.raftkv.stage import SimStage
-from labrys.control.spec.spec import resolve
 
 
 class Rig:

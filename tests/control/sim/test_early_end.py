@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from labrys.control.hunt.trial import Trial
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 from labrys.control.store.run_directory import RunDirectory
 
 pytestmark = pytest.mark.integration

@@ -14,10 +14,13 @@ from labrys.control.errors import MachineError, UsageError
 from labrys.control.hunt.swarm import vary
 from labrys.control.judging.rules.simulation import add_notes, excuse_unknown_calls
 from labrys.control.run.versions import why
+from labrys.control.scenario.rerun import rerun_command
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.timing import is_under_load
 from labrys.control.sim.native import requirements
 from labrys.control.sim.native.guest import schedule_of
-from labrys.control.spec.scenario.timing import is_under_load
-from labrys.control.spec.spec import Spec, rerun_command, resolve, to_yaml
+from labrys.control.spec.spec import Spec
+from labrys.control.spec.writing import to_yaml
 from labrys.control.store.files.digests import DIGESTS, Life, Mark, first_difference, read_digests
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems import example

@@ -24,9 +24,9 @@ SEEDS = range(1, 1 + int(os.environ.get("LABRYS_SIM_SEEDS", "8")))
 _MANY = """\
 import sys
 from pathlib import Path
-from labrys.control.base.interruption import Interruption
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec.spec import resolve
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import resolve
 kinds = sys.argv[1].split(",")
 for seed in map(int, sys.argv[2:]):
     some = [kinds[(5 * seed + place) % len(kinds)] for place in range(5)]
@@ -35,7 +35,7 @@ for seed in map(int, sys.argv[2:]):
         "fault_interval": 1.0, "faults": some, "name": f"seed-{seed}",
         "system_options": {"snapshot-entries": 50} if seed % 3 == 0 else {},
     })
-    run_test(spec, Path("runs"), interruption=Interruption(), say=lambda line: None, draw=False)
+    run_test(spec, Path("runs"), RunOptions(draw=False))
 """
 
 

@@ -6,11 +6,11 @@ from typing import Any
 import pytest
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.base.interruption import Interruption
 from labrys.control.experiments.replay.replay import as_recorded
 from labrys.control.run.lifecycle import Outcome, run_test
-from labrys.control.spec.spec import resolve
-from labrys.control.store.plans import faults_in
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.plans import faults_in
+from labrys.control.scenario.resolve import resolve
 
 pytestmark = pytest.mark.integration
 
@@ -24,7 +24,7 @@ def run(folder: Path, workload: str, seed: int, **fields: Any) -> Outcome:
             "faults": ["partition", "kill"], "workload": workload, "seed": seed, **fields,
         }
     )  # fmt: skip
-    return run_test(spec, folder, interruption=Interruption(), say=lambda line: None, draw=False)
+    return run_test(spec, folder, RunOptions(draw=False))
 
 
 def who_finds(outcome: Outcome) -> list[str]:
@@ -94,7 +94,7 @@ def test_sessions_that_execute_again_are_found(tmp_path: Path, workload: str) ->
 def test_what_was_recorded_can_be_played_again(tmp_path: Path, workload: str) -> None:
     once = found(tmp_path, workload, bug="txn-in-pieces")
     spec = as_recorded(once.run, "sim")
-    again = run_test(spec, tmp_path, interruption=Interruption(), say=lambda line: None, draw=False)
+    again = run_test(spec, tmp_path, RunOptions(draw=False))
     assert who_finds(again) == who_finds(once)
 
 

@@ -12,7 +12,11 @@ from labrys.control.cli.test import with_project_defaults
 from labrys.control.errors import UsageError
 from labrys.control.experiments.shrinking.test_file import in_yaml
 from labrys.control.hunt.trial import Trial
-from labrys.control.spec.spec import Spec, read_spec, rerun_command, resolve, to_yaml
+from labrys.control.scenario.rerun import rerun_command
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.spec_file import read_spec
+from labrys.control.spec.spec import Spec
+from labrys.control.spec.writing import to_yaml
 from labrys.control.testing.marked import Wishes, cluster_spec, run_marked
 
 SHORT = ("test", "--env", "sim", "--time-limit", "0.5", "--seed", "1")

@@ -10,8 +10,9 @@ from hypothesis import strategies as st
 
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import parse_faults
-from labrys.control.nemesis.timing.fault_plan import PlannedFault
-from labrys.control.spec.spec import read_spec, resolve
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.spec_file import read_spec
 from labrys.control.spec.yaml_file import YamlFile, load_yaml
 from labrys.workloads.registry import WORKLOADS
 from labrys.workloads.workload import parse_options

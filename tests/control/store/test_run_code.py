@@ -19,10 +19,12 @@ from labrys.control.errors import UsageError
 from labrys.control.experiments.replay.replay import recorded_for
 from labrys.control.judging import judge
 from labrys.control.run.heal.docker import Healed
-from labrys.control.spec.project.stand_in import with_stand_in
-from labrys.control.spec.spec import read_spec, resolve
-from labrys.control.store.plans import read_operations, read_plan
-from labrys.control.store.run_directory import RunDirectory, create_run
+from labrys.control.scenario.plans import read_operations, read_plan
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.spec_file import read_spec
+from labrys.control.scenario.stand_in import with_stand_in
+from labrys.control.store.new_run import create_run
+from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems.user_code import own_file
 
 SYSTEM = """

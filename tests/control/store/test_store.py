@@ -10,15 +10,11 @@ from tests.results import results_from
 from labrys.checkers.history import decode_op, read_history
 from labrys.checkers.op import Op, OpType
 from labrys.control.errors import MachineError, UsageError
-from labrys.control.spec.spec import resolve
-from labrys.control.store.run_directory import (
-    KEPT_BACK_MAX,
-    Recorder,
-    all_runs,
-    create_run,
-    find_run,
-    write_atomically,
-)
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.stored import spec_of
+from labrys.control.store.new_run import create_run
+from labrys.control.store.recorder import KEPT_BACK_MAX, Recorder
+from labrys.control.store.run_directory import all_runs, find_run, write_atomically
 from labrys.node.storage.version import RELEASE
 
 pytestmark = pytest.mark.integration
@@ -104,7 +100,7 @@ def test_run_directory_lies_under_its_name_and_latest_points_to_it(tmp_path: Pat
     run = create_run(tmp_path / "runs", spec)
     assert run.path.parent.name == "demo"
     assert run.path.name.endswith("-42")
-    assert run.spec() == spec
+    assert spec_of(run) == spec
     assert (tmp_path / "runs" / "latest").resolve() == run.path
     assert (tmp_path / "runs" / "demo" / "latest").resolve() == run.path
 
@@ -191,7 +187,7 @@ def test_spec_of_a_run_that_cannot_be_run_is_refused_with_its_file(tmp_path: Pat
     run = create_run(tmp_path, resolve({"seed": 1}))
     (run.path / "test.yaml").write_text("nodes: 4\n")
     with pytest.raises(UsageError, match=r"test\.yaml: .*use 3 or 5"):
-        run.spec()
+        spec_of(run)
 
 
 def test_refusal_tells_which_version_made_the_run(tmp_path):

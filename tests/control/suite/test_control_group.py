@@ -8,7 +8,8 @@ import pytest
 from labrys.checkers.verdict import Verdict
 from labrys.control.cli.main import main
 from labrys.control.experiments.attempt import Ended
-from labrys.control.spec.spec import Spec, resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.spec.spec import Spec
 from labrys.control.suite.control_group import conclusion, luck, with_changes
 
 

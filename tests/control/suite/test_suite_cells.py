@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from tests.control.suite.suite_files import ROOT, read, refused
 
-from labrys.control.spec.spec import read_spec
+from labrys.control.scenario.spec_file import read_spec
 from labrys.control.suite.cells import CELLS_MAX, read_suite
 
 

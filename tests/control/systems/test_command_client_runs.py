@@ -14,7 +14,7 @@ from tests.whole_runs import WholeRun, labrys
 
 from labrys.control.cli.new.command import write
 from labrys.control.hunt.dask.rehearsal import rehearse
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 pytestmark = pytest.mark.integration
 

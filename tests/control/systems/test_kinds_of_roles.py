@@ -7,8 +7,9 @@ import pytest
 from labrys.control.errors import UsageError
 from labrys.control.hunt.swarm import vary
 from labrys.control.nemesis.nemesis import build_packages, possible
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.timing import fault_options
 from labrys.control.systems.hosting.system import host_of
 from labrys.control.systems.registry import find_system
 
@@ -92,7 +93,7 @@ SPARED = (
 def hit_by(system, faults):
     spec = resolve({"system": system, "faults": faults})
     env = SimpleNamespace(name="netns", nodes=spec.node_names)
-    (package,) = build_packages(spec.fault_options, env, find_system(system)(env))
+    (package,) = build_packages(fault_options(spec), env, find_system(system)(env))
     return {node for turn in range(40) for node in package.plan(turn, "seed")["nodes"]}
 
 

@@ -27,9 +27,13 @@ from labrys.control.nemesis.network.net import Net
 from labrys.control.run.deployment.supervision import Supervision
 from labrys.control.run.final.patience import Patience
 from labrys.control.run.final.recovery import Recovery
-from labrys.control.spec.scenario.roles import parse_roles
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import fetch_for, read_spec, rerun_command, resolve, to_yaml
+from labrys.control.scenario.rerun import rerun_command
+from labrys.control.scenario.resolve import fetch_for, resolve
+from labrys.control.scenario.roles import parse_roles
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.spec_file import read_spec
+from labrys.control.scenario.timing import fault_options
+from labrys.control.spec.writing import to_yaml
 from labrys.control.systems.builtin.redis import Redis
 from labrys.control.systems.registry import find_system
 
@@ -114,7 +118,7 @@ def test_faults_that_need_peers_stay_within_the_role_that_supports_them(file_wit
     file = file_with("db = Role('etcd')", "app = Role(count=2)")
     spec = resolve({"system": file, "faults": ["leadership", "kill"]})
     system = made(spec)
-    leadership, kill = build_packages(spec.fault_options, system.env, system)
+    leadership, kill = build_packages(fault_options(spec), system.env, system)
     assert (leadership.env.nodes, kill.env.nodes) == (("db1", "db2", "db3"), spec.node_names)
     with pytest.raises(UsageError, match="--roles db=2"):
         resolve({"system": file, "faults": ["leadership"], "roles": {"db": 1}})
@@ -399,7 +403,7 @@ def test_an_upgrade_goes_to_the_role_that_has_versions(file_with, monkeypatch):
     spec = resolve({"system": file, "env": "netns", "faults": {"upgrade": {"to": ["8"]}}})
     fetch_for(spec)
     system = made(spec)
-    (upgrade,) = build_packages(spec.fault_options, system.env, system)
+    (upgrade,) = build_packages(fault_options(spec), system.env, system)
     assert (upgrade.env.nodes, fetched) == (("db1", "db2", "db3"), [None, "8"])
 
 
@@ -419,5 +423,5 @@ def test_a_fault_spares_the_roles_in_which_it_can_hit_nothing(file_with, kind, t
     system = made(spec)
     env = FakeEnvironment(spec.node_names)
     env.network = create_autospec(Net, instance=True, is_remote=False)
-    (fault,) = build_packages(spec.fault_options, env, system)
+    (fault,) = build_packages(fault_options(spec), env, system)
     assert {fault.plan(turn, "seed").get("role") for turn in range(30)} - {None} == roles

@@ -6,8 +6,8 @@ import pytest
 from tests.whole_runs import labrys
 
 from labrys import cluster
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.suite.every_workload import specs_of_all
 
 SERVICE = """

@@ -6,7 +6,7 @@ import pytest
 
 from labrys.control.environments import registry as environments
 from labrys.control.errors import UsageError
-from labrys.control.spec.scenario.scenario import Scenario
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.testing import inside
 from labrys.control.testing.marked import Wishes, cluster_spec

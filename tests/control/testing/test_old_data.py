@@ -6,8 +6,8 @@ from labrys.checkers.op import Op, OpType
 from labrys.control.base.interruption import Interruption
 from labrys.control.environments.docker.containers.user_cluster import ContainersEnvironment
 from labrys.control.run.lifecycle import _Run
-from labrys.control.spec.spec import resolve
-from labrys.control.store.run_directory import create_run
+from labrys.control.scenario.resolve import resolve
+from labrys.control.store.new_run import create_run
 from labrys.control.systems.registry import find_system
 from labrys.control.testing.cluster import Cluster
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from labrys.control.errors import UsageError
-from labrys.control.store.run_directory import Recorder
+from labrys.control.store.recorder import Recorder
 from labrys.control.testing.recorded import RecordedClient, TestHistory
 
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from tests.control.report.report_runs import HOSTILE, make_run
 
-from labrys.control.store.run_directory import Recorder
+from labrys.control.store.recorder import Recorder
 
 INVALID = "register-partition-kill/20260304T050607Z-8817"
 VALID = "register-partition-kill/20260305T050607Z-8818"

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from labrys.control.errors import UsageError
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.systems.clients.promises import workloads_in
 from labrys.control.systems.clients.raised import failed_assertion
 from labrys.system import invariant, operation

@@ -23,10 +23,10 @@ from labrys.control.cli.new.ci.trial import try_out
 from labrys.control.environments.backends import AUTO, DOCKER, NETNS
 from labrys.control.environments.docker import engine
 from labrys.control.errors import UsageError
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.compose.file import cluster_of
 from labrys.control.spec.compose.model import files_of
 from labrys.control.spec.project import secret_options
-from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 from labrys.control.store.provenance.record import read_at_load
 from labrys.control.systems.registry import find_system

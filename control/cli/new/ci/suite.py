@@ -12,9 +12,10 @@ import yaml
 from labrys.control.environments.backends import backend_of
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import possible
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.scenario.timing import patient_timeout_s
-from labrys.control.spec.spec import Spec, resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.timing import patient_timeout_s
+from labrys.control.spec.spec import Spec
 from labrys.control.systems.registry import workloads_for
 from labrys.control.systems.user_code.file_names import is_file
 from labrys.workloads.registry import WORKLOADS

@@ -19,8 +19,9 @@ from labrys.control.environments.backends import SIM
 from labrys.control.errors import LabrysError
 from labrys.control.hunt.dask.rehearsal import rehearse
 from labrys.control.hunt.search.first_run import first_spec
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import Spec, fetch_for
+from labrys.control.scenario.resolve import fetch_for
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.spec.spec import Spec
 from labrys.control.systems.user_code.file_names import is_file, short_name
 from labrys.control.systems.user_code.own_file import in_words
 from labrys.workloads.registry import WORKLOADS

@@ -19,13 +19,9 @@ from labrys.control.nemesis.timing.moves.conditions import (
     CORRUPT,
     DELAY,
     DISK,
-    LEADER,
     LEADERSHIP,
     MEMBERSHIP,
-    NEWCOMER,
-    PIVOT,
     RESTART,
-    Condition,
 )
 from labrys.control.nemesis.timing.moves.move_dice import BACKLOG, BULK, Dice, heard, sent
 from labrys.control.nemesis.timing.moves.moves import (
@@ -33,9 +29,13 @@ from labrys.control.nemesis.timing.moves.moves import (
     COMPLETE,
     FOLLOWER,
     KILL,
+    LEADER,
+    NEWCOMER,
     ONE_WAY,
     PAUSE,
+    PIVOT,
     RECOVERED,
+    Condition,
     Move,
 )
 

@@ -17,8 +17,15 @@ from labrys.control.nemesis.events import events
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.storage.damage import FLIP
 from labrys.control.nemesis.targets import nodes as targets
+from labrys.control.nemesis.timing.moves.moves import (
+    ALL,
+    FOLLOWERS,
+    LEADER,
+    NEWCOMER,
+    PIVOT,
+    Condition,
+)
 
-PIVOT, LEADER, NEWCOMER, FOLLOWERS, ALL = "pivot", "leader", "newcomer", "followers", "all"
 TARGETS: Final = (PIVOT, LEADER, NEWCOMER, FOLLOWERS, ALL)
 DISK, DELAY, CLOCK, CORRUPT = "disk", "delay", "clock", "corrupt"
 LEADERSHIP, MEMBERSHIP, RESTART, AGE = "leadership", "membership", "restart", "age"
@@ -30,19 +37,6 @@ FAILURES: Final = (
 events, such as a graceful stop."""
 _NO_CHOICE: Final = frozenset({"optional"})
 """These options do not say what a fault does."""
-
-
-class Condition(
-    msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True, omit_defaults=True
-):
-    """A fault that begins with the first move that lists it, and lasts until one does not."""
-
-    kind: str
-    target: str = PIVOT
-    """The nodes that it hits when it begins: the `pivot`, the `leader`, each `newcomer` to the
-    majority, a minority of `followers` within the majority, or `all`."""
-    options: dict[str, Any] = {}
-    """Options of that kind of fault, which replace those in `faults`."""
 
 
 def _of(kind: str, target: str, **options: Any) -> Condition:

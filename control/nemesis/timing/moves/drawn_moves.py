@@ -19,7 +19,6 @@ from labrys.control.nemesis.disks.volume import LOSE
 from labrys.control.nemesis.events import events
 from labrys.control.nemesis.timing.moves import conditions
 from labrys.control.nemesis.timing.moves.condition_episodes import ConditionEpisodes, Episode
-from labrys.control.nemesis.timing.moves.conditions import LEADER, NEWCOMER
 from labrys.control.nemesis.timing.moves.move_dice import BACKLOG, BULK, ON_TOP, Dice, heard, sent
 from labrys.control.nemesis.timing.moves.moves import (
     ANY_PLACE,
@@ -27,6 +26,8 @@ from labrys.control.nemesis.timing.moves.moves import (
     FOLLOWER,
     KILL,
     KINDS,
+    LEADER,
+    NEWCOMER,
     OTHER,
     PAUSE,
     POWER,

@@ -14,51 +14,40 @@ a message to a peer that follows a write to disk, such as a vote.
 Other kinds of faults last across moves as `conditions`.
 
 Since a move names no node and no time, it keeps its meaning when others are removed. This module
-has the format; `drawn_moves` draws lists, and `labrys.control.moves` plays them.
+has the format. `checks` validates lists, `drawn_moves` draws them, and `labrys.control.moves` plays
+them.
 """
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from typing import Any, Final
 
 import msgspec
 from msgspec.structs import replace
-
-from labrys.checkers.fault_kinds import fault_kind
-from labrys.checkers.op import NEMESIS, Op
-from labrys.control.base.choices import check_choice
-from labrys.control.errors import UsageError
-from labrys.control.nemesis.disks import volume
-from labrys.control.nemesis.events import events
-from labrys.control.nemesis.timing.moves import conditions
-from labrys.control.nemesis.timing.moves.conditions import LEADER as LEADER
-from labrys.control.nemesis.timing.moves.conditions import NEWCOMER as NEWCOMER
-from labrys.control.nemesis.timing.moves.conditions import PIVOT as PIVOT
-from labrys.control.nemesis.timing.moves.conditions import Condition
-from labrys.workloads.generator import mark
 
 PARTITION, PAUSE, KILL, POWER = "partition", "pause", "kill", "power"
 AWAY: Final = (PARTITION, PAUSE, KILL)
 """The kinds of faults that can keep a minority away."""
 KINDS: Final = (*AWAY, POWER)
 """The kinds that moves place themselves. Any other kind comes in through `also` or `under`."""
-CRASHES: Final = (KILL, *volume.UNSYNCED)
+PIVOT, LEADER, NEWCOMER, FOLLOWERS, ALL = "pivot", "leader", "newcomer", "followers", "all"
 FOLLOWER, RECOVERED, OTHER = "follower", "recovered", "other"
 COMPLETE, ONE_WAY, BRIDGE = "complete", "one-way", "bridge"
-ACTIVITIES: Final = (events.RECOVERY, events.CATCH_UP, events.TRANSFER, events.COMPACTION)
-ANY_PLACE, RARE_PLACE, UNFLUSHED = "any", "rare", events.UNFLUSHED
-_OF_ALL: Final = ("targets", "interval_s", "hold_s", "weight", *events.PLAN_FIELDS)
-_DECIDED: Final = {
-    PARTITION: (*_OF_ALL, "shapes"),
-    PAUSE: _OF_ALL,
-    KILL: _OF_ALL,
-    POWER: (*_OF_ALL, "unsynced"),
-}
-"""By kind of fault: the options that moves have no use for."""
+ANY_PLACE, RARE_PLACE, UNFLUSHED = "any", "rare", "unflushed"
 STEP: Final = "step"
 """In the ledger: the event of a fault that follows a move which has ended at a step."""
-MOVES_MAX: Final = 10_000
-COUNT_MAX: Final = 100_000
-WAIT_MAX_S: Final = 3600
+
+
+class Condition(
+    msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True, omit_defaults=True
+):
+    """A fault that begins with the first move that lists it, and lasts until one does not."""
+
+    kind: str
+    target: str = PIVOT
+    """The nodes that it hits when it begins: the `pivot`, the `leader`, each `newcomer` to the
+    majority, a minority of `followers` within the majority, or `all`."""
+    options: dict[str, Any] = {}
+    """Options of that kind of fault, which replace those in `faults`."""
 
 
 class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
@@ -173,17 +162,6 @@ class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True
         return {*self.away, *crashes, *self.commands, *filter(None, others)}
 
 
-def mark_of(number: int, move: Move) -> Op:
-    """Return the op with which the history notes that a move begins."""
-    return mark("log", {"move": number, **move.given})
-
-
-def number_of(op: Op) -> int | None:
-    """Return the number of the move that an op marks; None for any other op."""
-    is_mark = op.process == NEMESIS and op.f == "log" and isinstance(op.value, dict)
-    return op.value.get("move") if is_mark else None
-
-
 def kind_of(crash: str) -> str:
     """Return the kind of fault for a value of `restart` or `crash`."""
     return KILL if crash == KILL else POWER
@@ -195,90 +173,3 @@ def kinds_of(moves: Sequence[Move]) -> list[str]:
     if POWER not in kinds and any(move.until_file and not move.crash for move in moves):
         kinds.add(KILL)
     return sorted(kinds)
-
-
-def decided_option(faults: Collection[str]) -> str | None:
-    """Return the first option of these faults that moves decide themselves, as `kill: targets`."""
-    for kind, options in faults.items() if isinstance(faults, Mapping) else ():
-        for name in options or ():
-            if name in _DECIDED.get(kind, ()):
-                return f"{kind}: {name}"
-        if fault_kind(kind).can_wait and events.asked(options) and not options.get("optional"):
-            return f"{kind}: at"
-    return None
-
-
-def check(moves: int | Sequence[Move], kinds: Collection[str], *, has_minority: bool) -> None:
-    """Raise UsageError for invalid moves, naming each by its place in the list."""
-    if not 1 <= (moves if isinstance(moves, int) else len(moves)) <= MOVES_MAX:
-        raise UsageError(f"--moves: must be from 1 to {MOVES_MAX:,} moves")
-    if isinstance(moves, int):
-        if not has_minority and (idle := [kind for kind in (PARTITION, PAUSE) if kind in kinds]):
-            raise UsageError(
-                f"--moves: {idle[0]} isolates a minority, which needs 3 nodes or more; add nodes, "
-                "or remove this fault from --faults"
-            )
-        return
-    for number, move in enumerate(moves, start=1):
-        try:
-            _check_move(move, kinds, has_minority=has_minority)
-        except UsageError as error:
-            raise UsageError(f"moves: move {number}: {error}") from error
-
-
-def _check_move(move: Move, kinds: Collection[str], *, has_minority: bool) -> None:
-    check_choice("pivot", move.pivot, (FOLLOWER, LEADER, NEWCOMER, RECOVERED))
-    for how in filter(None, (move.restart, move.crash)):
-        check_choice("crash", how, CRASHES)
-    for kind in move.away:
-        check_choice("fault", kind, AWAY, where="away")
-    if move.file_of is not None:
-        check_choice("node", move.file_of, (PIVOT, OTHER), where="file_of")
-    if move.during is not None:
-        check_choice("activity", move.during, ACTIVITIES, where="during")
-    check_choice("shape", move.cut, (COMPLETE, ONE_WAY, BRIDGE), where="cut")
-    _check_conditions(move)
-    counts = {"burst": 0, "writes": 1, "until_sent": 1, "until_heard": 1, "linger": 0}
-    for name, least in counts.items():
-        if (count := getattr(move, name)) is not None and not least <= count <= COUNT_MAX:
-            raise UsageError(f"{name}: must be from {least} to {COUNT_MAX:,}, not {count}")
-    if not 0 <= move.wait_s <= WAIT_MAX_S:
-        raise UsageError(f"wait_s: must be from 0 to {WAIT_MAX_S} seconds, not {move.wait_s:g}")
-    if move.away and not has_minority:
-        raise UsageError(
-            "away: isolating a minority needs 3 nodes or more; add nodes, or remove `away`"
-        )
-    if move.cut != COMPLETE and PARTITION not in move.away:
-        raise UsageError("cut: has no effect without a partition; add `away: [partition]`")
-    if move.write_away and not move.away:
-        raise UsageError("write_away: has no effect without a minority; add `away: [partition]`")
-    if move.commands_first and not move.commands:
-        raise UsageError("commands_first: has no effect without a command; add `commands`")
-    if move.linger and not (move.until_sent or move.until_heard):
-        raise UsageError("linger: has no effect without a step; add `until_sent` or `until_heard`")
-    if (move.file_of or move.during or move.crash) and not move.until_file:
-        raise UsageError(
-            "`file_of`, `during` and `crash` have no effect without `until_file`; add "
-            "`until_file`, or use `restart` instead"
-        )
-    if move.until_file and {KILL, POWER}.isdisjoint(kinds):
-        raise UsageError(
-            "until_file: needs the `kill` or `power` fault; add one of them to --faults"
-        )
-    if missing := sorted(move.kinds - {*kinds}):
-        raise UsageError(f"needs the fault {missing[0]}; add it to --faults, or leave --faults out")
-
-
-def _check_conditions(move: Move) -> None:
-    named = [("under", each.kind) for each in move.under] + [("also", move.also)] * bool(move.also)
-    named += [("commands", kind) for kind in move.commands]
-    for place, (field, kind) in enumerate(named):
-        if kind in KINDS:
-            raise UsageError(
-                f"{field}: {kind} is not allowed here; to inject this fault, use the move's "
-                "`away`, `restart` or `crash` field"
-            )
-        if any(kind == earlier for _, earlier in named[:place]):
-            raise UsageError(f"{field}: only one {kind} fault can be in force; remove the other")
-    for condition in move.under:
-        check_choice("target", condition.target, conditions.TARGETS, where="under")

@@ -23,16 +23,19 @@ from labrys.control.base.secrets.requests import Secrets, watch
 from labrys.control.base.secrets.variables import given_to_client, learn_named
 from labrys.control.errors import UsageError
 from labrys.control.judging.failures.names import failures_of
+from labrys.control.scenario.rerun import rerun_command
+from labrys.control.scenario.resolve import resolve
 from labrys.control.sim.programs.variables import named_by
 from labrys.control.spec.project.defaults import defaults_line
 from labrys.control.spec.project.secret_options import assert_has_secrets, with_secrets
-from labrys.control.spec.spec import Spec, rerun_command, resolve, to_yaml
+from labrys.control.spec.spec import Spec
+from labrys.control.spec.writing import to_yaml
 from labrys.control.store.files import originals
+from labrys.control.store.recorder import Recorder
 from labrys.control.store.results import Results
-from labrys.control.store.run_directory import Recorder
 from labrys.control.suite.cells import read_suite
 from labrys.control.systems.process_system import ProcessSystem
-from labrys.workloads.generator.operation_plan import PlannedOperation
+from labrys.workloads.planned_operation import PlannedOperation
 
 PEM = "-----BEGIN PRIVATE KEY-----\nDUMMYAAAAAAAAAAAAAAAAAAA\nDUMMY=\n-----END PRIVATE KEY-----"
 

@@ -19,13 +19,15 @@ from labrys.control.base.secrets import masking
 from labrys.control.judging.judge import judge_run, limits
 from labrys.control.judging.offline.check import check_paths
 from labrys.control.judging.offline.check_file import Reading
-from labrys.control.spec.spec import resolve, to_yaml
+from labrys.control.scenario.plans import operations_in
+from labrys.control.scenario.resolve import resolve
+from labrys.control.spec.writing import to_yaml
 from labrys.control.store.files import originals
 from labrys.control.store.files.masked import checksum_if_masked
 from labrys.control.store.files.masked_logs import store_logs
-from labrys.control.store.plans import operations_in
+from labrys.control.store.recorder import Recorder
 from labrys.control.store.results import Results
-from labrys.control.store.run_directory import Recorder, RunDirectory
+from labrys.control.store.run_directory import RunDirectory
 
 SYSTEM = Path(__file__).with_name("lookalike.py")
 SHAPES = (

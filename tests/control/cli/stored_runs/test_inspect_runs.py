@@ -6,9 +6,10 @@ import msgspec
 import pytest
 from tests.control.report.anomaly_runs import stale, write_run
 
-from labrys.control.cli.stored_runs.inspect_runs import show_run
-from labrys.control.spec.spec import resolve
-from labrys.control.store.run_directory import Recorder, create_run
+from labrys.control.cli.stored_runs.show import show_run
+from labrys.control.scenario.resolve import resolve
+from labrys.control.store.new_run import create_run
+from labrys.control.store.recorder import Recorder
 
 
 @pytest.mark.integration

@@ -11,7 +11,10 @@ from labrys.control.environments.ssh import openssh
 from labrys.control.environments.ssh.config import Destination, destination
 from labrys.control.environments.ssh.environment import SshEnvironment
 from labrys.control.errors import MachineError, UsageError
-from labrys.control.spec.spec import read_spec, rerun_command, resolve, to_yaml
+from labrys.control.scenario.rerun import rerun_command
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.spec_file import read_spec
+from labrys.control.spec.writing import to_yaml
 
 
 @pytest.fixture(autouse=True)

@@ -20,7 +20,8 @@ from labrys.control.experiments.attempt import Ended
 from labrys.control.experiments.bisection import command
 from labrys.control.experiments.bisection.commits import commits
 from labrys.control.run import lifecycle
-from labrys.control.spec.spec import Spec, resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.spec.spec import Spec
 from labrys.control.systems.builtin.pysyncobj import PySyncObj
 from labrys.control.systems.install import packages
 from labrys.control.systems.registry import find_system

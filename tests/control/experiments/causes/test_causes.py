@@ -9,7 +9,6 @@ from unittest.mock import Mock
 import pytest
 from tests.whole_runs import labrys
 
-from labrys.control.base.interruption import Interruption
 from labrys.control.experiments.causes.needed_faults import needs_in_words, prove_cause
 from labrys.control.experiments.debugging.command import Wish, look
 from labrys.control.experiments.runner import Tried
@@ -19,8 +18,9 @@ from labrys.control.experiments.trials import Found, Trials
 from labrys.control.hunt.trial import Trial
 from labrys.control.judging.failures.names import named_failures
 from labrys.control.run.lifecycle import run_test
+from labrys.control.run.options import RunOptions
 from labrys.control.run.steps import verdict
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 from labrys.control.store.run_directory import RunDirectory
 
 pytestmark = pytest.mark.integration(needs="native")
@@ -71,7 +71,7 @@ AT_ONCE = calls((0.1, "add", "k0"), (0.1, "add", "k0"))
 )
 def test_the_cause_is_what_the_experiments_have_shown(mode, operations, fault, label, sentence):
     steps = {"operations": operations, "fault_plan": [fault], "system_options": {"mode": mode}}
-    run = run_test(resolve(TEST | steps), Path(), interruption=Interruption(), say=print).run
+    run = run_test(resolve(TEST | steps), Path(), RunOptions(say=print)).run
     assert prove_cause(run, NAME, threading.Event())
     assert sentence in needs_in_words(run.read_results(), NAME)
     assert [each.narrow_name for each in named_failures(run.read_results())] == [f"{NAME}:{label}"]
@@ -83,7 +83,7 @@ def test_a_crash_in_a_recovery_is_examined_with_only_its_episode():
     second = {**first, "at_s": 1.8, "plan": {**plan, "during": "recovery"}}
     steps = {"operations": IN_TURN, "fault_plan": [PAUSE, first, second]}
     spec = resolve(TEST | steps | {"system_options": {"mode": "rewrites-at-start"}})
-    run = run_test(spec, Path(), interruption=Interruption(), say=print).run
+    run = run_test(spec, Path(), RunOptions(say=print)).run
     assert "a kill of n1 (2 faults in a row)" in prove_cause(run, NAME, threading.Event())
 
 
@@ -99,7 +99,7 @@ def test_runs_that_are_only_compared_with_a_finding_are_not_judged(monkeypatch):
 def test_a_minimal_excerpt_is_only_tidied_and_keeps_its_cause():
     steps = {"operations": IN_TURN[1:2], "fault_plan": [RESTART]}
     spec = resolve(TEST | steps | {"system_options": {"mode": "forgets"}})
-    run = run_test(spec, Path("runs"), interruption=Interruption(), say=print).run
+    run = run_test(spec, Path("runs"), RunOptions(say=print)).run
     prove_cause(run, NAME, threading.Event())
     # Further experiments would not come to this sentence.
     run.results.write_text(run.results.read_text().replace("This happens", "It happened"))
@@ -112,7 +112,7 @@ def test_a_minimal_excerpt_is_only_tidied_and_keeps_its_cause():
 def test_a_race_that_a_pause_has_shown_is_not_blamed_on_the_pause():
     operations = calls((0.52, "add", "k0"), (0.56, "add", "k0"))
     steps = {"operations": operations, "fault_plan": [PAUSE], "system_options": {"mode": "races"}}
-    run = run_test(resolve(TEST | steps), Path(), interruption=Interruption(), say=print).run
+    run = run_test(resolve(TEST | steps), Path(), RunOptions(say=print)).run
     assert "also fails without any fault" in prove_cause(run, NAME, threading.Event())
     assert named_failures(run.read_results())[0].label == "in-a-race"
 
@@ -127,7 +127,7 @@ def test_a_failure_that_depends_on_thread_delays_gets_more_controls(needs_delays
 
     steps = {"operations": IN_TURN, "fault_plan": [PAUSE], "native": True, "stall_every": 100_000}
     spec = resolve(TEST | steps | {"system_options": {"mode": "stops-at-two"}})
-    run = run_test(spec, Path(), interruption=Interruption(), say=print).run
+    run = run_test(spec, Path(), RunOptions(say=print)).run
     runner = Mock(work=0, examine=Mock(side_effect=examine))
     headline = prove_cause(run, NAME, threading.Event(), runner)
     assert ("also fails without any fault" in headline) == needs_delays
@@ -251,7 +251,7 @@ def test_a_fault_that_waits_in_vain_gets_a_time_instead():
     plan = {"targets": "named", "nodes": ["n1"], "at": "request", "within_s": 0.1, "draw": ""}
     kill = {"at_s": 0.5, "hold_s": 0.3, "kind": "kill", "plan": plan}
     steps = {"operations": IN_TURN[:1], "fault_plan": [kill], "system_options": {"mode": "forgets"}}
-    run_test(resolve(TEST | steps), Path("runs"), interruption=Interruption(), say=print)
+    run_test(resolve(TEST | steps), Path("runs"), RunOptions(say=print))
     shrunk = json.loads(labrys("shrink", "latest", "--json", "--jobs", "1", "--tries", "1").stdout)
     assert "at: request" not in Path(shrunk["spec"]).read_text()
 

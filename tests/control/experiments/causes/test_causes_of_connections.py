@@ -7,13 +7,14 @@ from pathlib import Path
 import pytest
 from tests.whole_runs import labrys
 
-from labrys.control.base.interruption import Interruption
 from labrys.control.experiments.causes.needed_faults import prove_cause
 from labrys.control.experiments.causes.strikes import Strike
 from labrys.control.experiments.causes.swaps import swaps_of
 from labrys.control.judging.failures.names import failures_of
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec.spec import read_spec, resolve
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.spec_file import read_spec
 
 TICKETS = Path(__file__).with_name("tickets.py")
 WORKER = """
@@ -61,7 +62,7 @@ def spec_with_worker(folder, kind, survived, worker=IMPATIENT_WORKER, hold_s=0.1
 
 
 def cause_of(spec, folder):
-    run = run_test(spec, folder / "runs", interruption=Interruption(), say=print).run
+    run = run_test(spec, folder / "runs", RunOptions(say=print)).run
     failure = next(iter(failures_of(run.read_results())))
     return prove_cause(run, failure.name, threading.Event())
 

@@ -10,7 +10,7 @@ from tests.whole_runs import labrys
 
 from labrys.control.experiments.regression.variations import moves_without, with_other_faults
 from labrys.control.judging.failures.causes import can_show_as
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 MOVES = [{"away": ["partition"], "read_last": True}]
 TEST = {"env": "sim", "seed": 1, "nodes": 3, "moves": MOVES, "regression": True}

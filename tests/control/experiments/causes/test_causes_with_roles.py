@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from labrys.checkers.fault import FaultEvent
-from labrys.control.base.interruption import Interruption
 from labrys.control.experiments.causes.cause import Cause, Needs, Trigger
 from labrys.control.experiments.causes.cause_search import variant_of
 from labrys.control.experiments.causes.needed_faults import needs_of, prove_cause
@@ -16,10 +15,12 @@ from labrys.control.experiments.excerpts import _at_first_exchange
 from labrys.control.experiments.listed import with_listed_steps
 from labrys.control.experiments.regression.variations import with_other_faults
 from labrys.control.judging.failures.names import failures_of, named_failures
-from labrys.control.nemesis.timing.fault_plan import PlannedFault, at_their_places
+from labrys.control.nemesis.timing.fault_plan import at_their_places
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec.spec import resolve
-from labrys.workloads.generator.operation_plan import PlannedOperation
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import resolve
+from labrys.workloads.planned_operation import PlannedOperation
 
 TEST = {
     "env": "sim",
@@ -44,7 +45,7 @@ def test_the_bug_is_examined_after_a_warm_up_and_named_after_the_lost_response(
 ):
     fault = {"at_s": 2.9, "hold_s": 6, "kind": kind, "plan": plan | AT_REPLY}
     spec = resolve(TEST | {"fault_plan": [fault]})
-    run = run_test(spec, tmp_path, interruption=Interruption(), say=print).run
+    run = run_test(spec, tmp_path, RunOptions(say=print)).run
     ((failure, finding),) = failures_of(run.read_results()).items()
     assert "a lost or late response of store" in prove_cause(run, failure.name, threading.Event())
     assert named_failures(run.read_results())[0].label == "after-answers"

@@ -12,7 +12,6 @@ from tests.promises.test_bugs import CASES, call, fault
 from tests.promises.test_final_phase import DURING_CREATION, checkouts
 from tests.whole_runs import labrys
 
-from labrys.control.base.interruption import Interruption
 from labrys.control.experiments import haste
 from labrys.control.experiments.causes.cause import Needs
 from labrys.control.experiments.causes.cause_search import work_allowed
@@ -23,7 +22,8 @@ from labrys.control.experiments.work import work_of
 from labrys.control.judging.failures.names import failures_of, sentences_of
 from labrys.control.nemesis.timing.moves.moves import Move
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec.spec import resolve
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import resolve
 from labrys.control.store.run_directory import RunDirectory
 
 SEEN = Sighting("", None, 0.0)
@@ -46,7 +46,7 @@ def test_work_counts_restarts_but_not_hours_of_waiting(tmp_path):
     def played(kind):
         fields = {"env": "sim", "nodes": 1, "seed": 1, "time_limit": 1, "rate": 10}
         spec = resolve(fields | {"fault_plan": [fault(0.1, kind)]})
-        return run_test(spec, tmp_path, interruption=Interruption(), say=print, draw=False)
+        return run_test(spec, tmp_path, RunOptions(say=print, draw=False))
 
     def work(outcome, waited_s=0):
         results = outcome.results
@@ -106,7 +106,7 @@ def test_no_fault_is_blamed_unless_a_control_with_the_same_checks_passes(
 
     fields = {"env": "sim", "nodes": 3, "seed": 1, "workload_options": {"consistency": "stale"}}
     spec = resolve({**fields, "fault_plan": [fault(0, "pause")], "time_limit": 0.5, "rate": 300})
-    outcome = run_test(spec, tmp_path, interruption=Interruption(), say=print, draw=False)
+    outcome = run_test(spec, tmp_path, RunOptions(say=print, draw=False))
     monkeypatch.setattr(Runner, "examine", examine)
     name = next(iter(sentences_of(outcome.results)))
     headline = prove_cause(outcome.run, name, threading.Event())
@@ -128,7 +128,7 @@ def test_the_headline_names_the_sides_of_the_one_partition_that_is_needed(tmp_pa
     cut = {"at_s": 1, "hold_s": 2, "kind": "partition", "options": {"shapes": ["isolate-leader"]}}
     fields = {"env": "sim", "nodes": 3, "seed": 1, "bug": "early-ack", "no_invariants": True}
     spec = resolve({**fields, "fault_plan": [cut], "time_limit": 4, "rate": 100})
-    outcome = run_test(spec, tmp_path, interruption=Interruption(), say=print, draw=False)
+    outcome = run_test(spec, tmp_path, RunOptions(say=print, draw=False))
     name = next(iter(sentences_of(outcome.results)))
     headline = prove_cause(outcome.run, name, threading.Event())
     assert re.search(r"This (needs|happens with) a partition \([n1-3,]+ \| [n1-3,]+\)", headline), (
@@ -148,7 +148,7 @@ def test_a_shrunk_test_that_fails_only_with_its_own_seed_keeps_the_known_causes(
 
     fields = {"env": "sim", "nodes": 3, "seed": 1, "workload_options": {"consistency": "stale"}}
     spec = resolve({**fields, "fault_plan": [fault(0, "pause")], "time_limit": 0.5, "rate": 300})
-    outcome = run_test(spec, tmp_path, interruption=Interruption(), say=print, draw=False)
+    outcome = run_test(spec, tmp_path, RunOptions(say=print, draw=False))
     monkeypatch.setattr(Runner, "examine", examine)
     name = next(iter(sentences_of(outcome.results)))
     assert prove_cause(outcome.run, name, threading.Event()) is None
@@ -163,7 +163,7 @@ def test_a_short_list_of_moves_clears_the_faults_that_only_happened_to_be_there(
     moves += [{"away": ["partition"], "burst": 3, "read_last": True}] * 2
     fields = {"env": "sim", "nodes": 3, "seed": 1, "bug": "early-ack", "no_invariants": True}
     spec = resolve({**fields, "moves": moves, "follow_leader": True})
-    outcome = run_test(spec, tmp_path, interruption=Interruption(), say=print, draw=False)
+    outcome = run_test(spec, tmp_path, RunOptions(say=print, draw=False))
     name = next(iter(sentences_of(outcome.results)))
     assert prove_cause(outcome.run, name, threading.Event())
     needs = needs_of(outcome.run.read_results(), failure_of(outcome.results))

@@ -14,7 +14,6 @@ from tests.whole_runs import labrys
 
 from labrys.checkers.op import OpType
 from labrys.checkers.verdict import Verdict
-from labrys.control.base.interruption import Interruption
 from labrys.control.cli.replay import replay
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.experiments.attempt import Ended
@@ -24,9 +23,10 @@ from labrys.control.judging.failures.names import failures_of
 from labrys.control.report.bug_report import write_bug_report
 from labrys.control.report.bug_report.case import keep_small_case
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec.spec import resolve
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.plans import faults_in
+from labrys.control.scenario.resolve import resolve
 from labrys.control.store.files.real_tries import REAL_TRIES, read_real_tries
-from labrys.control.store.plans import faults_in
 from labrys.control.store.run_directory import RunDirectory
 
 pytestmark = pytest.mark.integration(needs="simulator")
@@ -53,7 +53,7 @@ CRASH_IN_COMPACTION = [
 
 def simulated(folder, **fields):
     spec = resolve({"env": "sim", "seed": 1, **fields})
-    return run_test(spec, folder, interruption=Interruption(), say=print, draw=False).run
+    return run_test(spec, folder, RunOptions(say=print, draw=False)).run
 
 
 def lost_write(folder, *more):

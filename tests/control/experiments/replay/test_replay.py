@@ -12,13 +12,14 @@ from tests.results import results_from
 from labrys.checkers.history import encode_op
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
-from labrys.control.base.interruption import Interruption
 from labrys.control.errors import UsageError
 from labrys.control.experiments.attempt import Ended
 from labrys.control.experiments.replay.replay import after_invalid, as_recorded, compared
 from labrys.control.experiments.replay.replays import replay_until_invalid
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec.spec import Spec, resolve
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import resolve
+from labrys.control.spec.spec import Spec
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.store.run_state import SPEC
 
@@ -54,7 +55,7 @@ def test_a_replay_is_compared_even_if_a_variation_decides_the_test(tmp_path: Pat
     fields = {"env": "sim", "nodes": 3, "seed": 1, "workload_options": {"consistency": "stale"}}
     write = {"at_s": 0.01, "worker": 0, "f": "write", "key": "k0", "value": 1}
     spec = resolve({**fields, "regression": True, "operations": [write], "time_limit": 0.5})
-    first = run_test(spec, tmp_path, interruption=Interruption(), say=print, draw=False).run.path
+    first = run_test(spec, tmp_path, RunOptions(say=print, draw=False)).run.path
     done = labrys("replay", str(first), "--runs-dir", str(tmp_path))
     assert (done.returncode, f"identical to {first}" in done.stdout) == (1, True), done.stderr
 
@@ -170,9 +171,7 @@ def test_an_operation_that_seems_to_begin_after_the_end_comes_again_at_the_end(
 
 def test_the_lists_of_a_simulated_run_make_the_same_run(runs_dir: Path, tmp_path: Path) -> None:
     first = RunDirectory((runs_dir / "latest").resolve())
-    again = run_test(
-        as_recorded(first, "sim"), tmp_path, interruption=Interruption(), say=lambda line: None
-    ).run
+    again = run_test(as_recorded(first, "sim"), tmp_path, RunOptions()).run
     one, other = (run.history.read_text().partition('"final"') for run in (first, again))
     assert one[1]
     assert other[0] == one[0]  # the final reads are drawn, and drawn anew

@@ -13,7 +13,8 @@ from labrys.control.base.interruption import Interruption
 from labrys.control.experiments.shrinking import in_simulator
 from labrys.control.experiments.shrinking.in_simulator import examine_in_simulator
 from labrys.control.judging.failures.names import failures_of
-from labrys.control.store.run_directory import write_spec
+from labrys.control.scenario.stored import spec_of
+from labrys.control.store.new_run import write_spec
 from labrys.control.store.run_state import SPEC
 
 pytestmark = pytest.mark.integration(needs="simulator")
@@ -35,7 +36,7 @@ class Scripted(base["Compacting"]):
 
 def examined(run, **changes):
     """Examine a simulated run as if real nodes had had it."""
-    write_spec(run.path / SPEC, replace(run.spec(), **changes))
+    write_spec(run.path / SPEC, replace(spec_of(run), **changes))
     said, (failure, *_) = [], failures_of(run.read_results())
     return examine_in_simulator(run, failure.name, Interruption(), said.append), "\n".join(said)
 

@@ -9,18 +9,20 @@ from tests.control.report.report_runs import make_run
 
 from labrys.checkers.formats import event_lines
 from labrys.checkers.long import line_count
-from labrys.control.base.interruption import Interruption
 from labrys.control.cli.main import main
 from labrys.control.experiments import late_failures, times
 from labrys.control.experiments.debugging.command import Told
 from labrys.control.experiments.replay.replay import as_recorded
 from labrys.control.experiments.shrinking import command, in_simulator
-from labrys.control.nemesis.timing.fault_plan import PlannedFault
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec.spec import Spec, resolve
-from labrys.control.store import plans, run_directory
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario import plans
+from labrys.control.scenario.resolve import resolve
+from labrys.control.spec.spec import Spec
+from labrys.control.store import run_directory
 from labrys.control.store.run_directory import RunDirectory
-from labrys.workloads.generator.operation_plan import PlannedOperation
+from labrys.workloads.planned_operation import PlannedOperation
 
 TALLIES = {"system": str(Path(__file__).with_name("tallies.py")), "rate": 40, "time_limit": 10}
 KILLS = {"faults": ["kill"], "fault_interval": 0.5}
@@ -59,7 +61,7 @@ def labrys(capsys, run, name, *words):
 
 def ran(folder, **fields):
     spec = resolve({"env": "sim", "seed": 1} | fields)
-    return run_test(spec, folder, interruption=Interruption(), say=lambda line: None).run
+    return run_test(spec, folder, RunOptions()).run
 
 
 @pytest.mark.parametrize("words", [(), ("--key", "k1"), ("--key", "absent")])

@@ -19,7 +19,8 @@ from labrys.control.experiments.shrinking.search import Search
 from labrys.control.experiments.sightings import Sighting
 from labrys.control.experiments.trials import Found, Over, Trials
 from labrys.control.judging.failures.names import Failure
-from labrys.control.spec.spec import Spec, resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.spec.spec import Spec
 from labrys.control.store.run_directory import RunDirectory
 
 

@@ -11,7 +11,7 @@ from tests.whole_runs import labrys
 from labrys.control.experiments.short_lists import Lead
 from labrys.control.experiments.sightings import failure_of, sighting_of
 from labrys.control.nemesis.timing.moves.moves import Move, kinds_of
-from labrys.control.spec.spec import read_spec
+from labrys.control.scenario.spec_file import read_spec
 
 SWAP = Move(away=("pause",), read_last=True)
 ONE_KEY = {"threads_per_key": 9}

@@ -21,7 +21,6 @@ from tests.control.report.report_runs import make_run
 from tests.results import results_from
 
 from labrys.checkers.fault import FaultEvent, FaultStage
-from labrys.control.base.interruption import Interruption
 from labrys.control.cli.test import with_project_defaults
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.experiments.regression.survivable import promised_kinds
@@ -42,7 +41,11 @@ from labrys.control.experiments.written import as_written
 from labrys.control.judging.failures.names import Failure
 from labrys.control.run import lifecycle
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec.spec import Spec, read_spec, resolve
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario import stored
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.spec_file import read_spec
+from labrys.control.spec.spec import Spec
 from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
 
@@ -486,7 +489,7 @@ def test_a_fault_at_a_place_that_takes_many_writes_waits_for_it_alone() -> None:
 
 def run(folder: Path, **fields: Any) -> tuple[RunDirectory, Results]:
     spec = resolve({"env": "sim", "nodes": 3, "time_limit": 4.0, "rate": 20.0, "seed": 1, **fields})
-    outcome = run_test(spec, folder, interruption=Interruption(), say=lambda line: None)
+    outcome = run_test(spec, folder, RunOptions())
     return outcome.run, outcome.results
 
 
@@ -551,12 +554,7 @@ def test_a_broken_promise_is_shrunk_to_a_spec_that_breaks_it_again(
     assert [line for line in told["story"] if " kill: n1" in line and " (killed)" in line]
     assert (tmp_path / "latest").resolve() == Path(told["path"])
     assert (Path(told["path"]) / "report.html").exists()
-    again = run_test(
-        resolve(read_spec(Path(told["spec"]))),
-        tmp_path / "again",
-        interruption=Interruption(),
-        say=lambda line: None,
-    )
+    again = run_test(resolve(read_spec(Path(told["spec"]))), tmp_path / "again", RunOptions())
     assert failure_of(again.results) == failure
     assert (
         story(again.run, again.results, _seen(failure, again.run, again.results)) == told["story"]
@@ -569,7 +567,7 @@ def test_a_failure_after_many_rounds_is_looked_for_in_few(tmp_path: Path) -> Non
     fields |= {"workload": "append", "rate": 100, "faults": ["partition", "power"]}
     fields |= {"fault_rounds": 20, "pivots": "logs"}
     outcomes = (
-        run_test(spec, tmp_path, interruption=Interruption(), say=lambda _: None, draw=False)
+        run_test(spec, tmp_path, RunOptions(draw=False))
         for spec in (resolve(fields | {"seed": seed}) for seed in range(1, 20))
     )
     long = next(each for each in outcomes if each.results.verdict == "invalid")
@@ -578,9 +576,9 @@ def test_a_failure_after_many_rounds_is_looked_for_in_few(tmp_path: Path) -> Non
         runs = Runner(failure, tmp_path, begun, jobs=1, stop=Event(), to_the_end=True)
         with closing(runs):
             *_, short = _in_few_rounds(
-                long.run.spec(), runs, Trials(lambda s: runs.attempt_all([s])[0])
+                stored.spec_of(long.run), runs, Trials(lambda s: runs.attempt_all([s])[0])
             )
-            assert runs.failed.spec() == as_written(short.spec)
+            assert stored.spec_of(runs.failed) == as_written(short.spec)
     assert short.spec.fault_rounds is None
     assert len(short.spec.fault_plan) < len(smaller.explicit(long.run).fault_plan) / 2
 
@@ -685,9 +683,9 @@ def test_the_stored_run_its_replay_and_its_file_are_one_test(tmp_path: Path) -> 
     )
     shrunk = RunDirectory(Path(told["path"]))
     fields = read_spec(Path(told["spec"]))
-    assert fields.pop("variation_faults") == promised_kinds(shrunk.spec())
-    assert resolve(fields) == shrunk.spec()
-    assert shrunk.spec().regression
+    assert fields.pop("variation_faults") == promised_kinds(stored.spec_of(shrunk))
+    assert resolve(fields) == stored.spec_of(shrunk)
+    assert stored.spec_of(shrunk).regression
     assert "identical to" in labrys("replay", told["path"], *words).stderr
     again = json.loads(labrys("test", told["spec"], *words).stdout)
     assert RunDirectory(Path(again["path"])).history.read_bytes() == shrunk.history.read_bytes()
@@ -817,7 +815,7 @@ def test_tries_whose_processes_die_are_told(
     monkeypatch: pytest.MonkeyPatch,
     env: str,
 ) -> None:
-    spec = msgspec.structs.replace(torn[0].spec(), env=env)
+    spec = msgspec.structs.replace(spec_of(torn[0]), env=env)
     monkeypatch.setattr(RunDirectory, "spec", lambda run: spec)
     monkeypatch.setattr("labrys.control.experiments.attempt.fetch_for", lambda spec: os._exit(7))
     monkeypatch.setattr(lifecycle._Run, "set_up", lambda run: os._exit(7))
@@ -853,7 +851,7 @@ def test_evidence_stays_at_the_node_to_which_its_client_had_moved(tmp_path: Path
     history = done.read_history()
     moved = next(each for each in history.operations if each.invoke.node != "n1")
     (evidence,), _ = _planned(done, history, [moved.call])
-    assert done.spec().node_names[evidence.worker % 3] == moved.invoke.node
+    assert spec_of(done).node_names[evidence.worker % 3] == moved.invoke.node
     assert evidence.value == moved.invoke.value
 
 
@@ -868,7 +866,7 @@ def test_calls_that_were_skipped_do_not_make_a_test_large(tmp_path, failed_s, is
         *(cancel | {"at_s": turn / 10} for turn in range(1, 11)),
     ]
     spec = resolve({"env": "sim", "system": system, "operations": operations, "time_limit": 2})
-    done = run_test(spec, tmp_path, interruption=Interruption(), say=print, draw=False).run
+    done = run_test(spec, tmp_path, RunOptions(say=print, draw=False)).run
     assert _is_small(Found(spec, Sighting("it fails", "k0", failed_s)), done) == is_small
 
 

@@ -9,8 +9,8 @@ from labrys.control.environments.process import State
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import build_packages
 from labrys.control.nemesis.package import FaultPackage
+from labrys.control.scenario.resolve import fetch_for, resolve
 from labrys.control.spec import spec as specs
-from labrys.control.spec.spec import fetch_for, resolve
 
 THREE = ("n1", "n2", "n3")
 

@@ -15,7 +15,7 @@ from labrys.control.nemesis.faults.partition import GROUPS, SHAPES, Partition, P
 from labrys.control.nemesis.nemesis import build_packages
 from labrys.control.nemesis.network import grudge as grudges
 from labrys.control.nemesis.package import Planned
-from labrys.control.spec.spec import read_spec
+from labrys.control.scenario.spec_file import read_spec
 
 
 def partition(env: FakeEnvironment, system: FakeSystem | None = None, *shapes: str) -> Partition:

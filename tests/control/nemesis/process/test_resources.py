@@ -40,7 +40,7 @@ from labrys.control.nemesis.nemesis import (
 )
 from labrys.control.nemesis.package import Planned
 from labrys.control.nemesis.timing.schedule import Rounds, Timetable, schedule_of
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 
 @pytest.mark.parametrize(

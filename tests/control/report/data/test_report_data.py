@@ -19,7 +19,7 @@ from labrys.control.report.data.build import report_data
 from labrys.control.report.labels import grudge_text, op_label, plan_text, value_text
 from labrys.control.report.schema import FAIL, INFO, OK, OPEN
 from labrys.control.store import run_files
-from labrys.control.store.run_directory import Recorder
+from labrys.control.store.recorder import Recorder
 from labrys.control.store.run_files import Results, RunFiles, read_run
 
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from tests.control.nemesis.test_application import played
 
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 pytestmark = [pytest.mark.integration(needs="native"), pytest.mark.nightly]
 

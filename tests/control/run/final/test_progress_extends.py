@@ -8,8 +8,8 @@ from msgspec.structs import replace
 
 from labrys.checkers.op import OpType
 from labrys.control.run.final.final_calls import FinalCalls
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
 from labrys.workloads.generator import template
 
 LIMIT_S, EVENTS = 30, 200

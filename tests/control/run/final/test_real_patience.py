@@ -8,8 +8,8 @@ from tests.control.run.final.ticket_runs import tickets_with
 import labrys
 from labrys.control.judging.rules.remarks import Awaited, Ending
 from labrys.control.run.final.patience import Waiting
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
 
 
 def waited(folder, awaited, takes_s, members="pass", **fields):

@@ -10,13 +10,14 @@ from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import encode_op
 from labrys.checkers.long.pairing import operations_of
 from labrys.checkers.run.facts.after_heal import AfterHeal
-from labrys.control.base.interruption import Interruption
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run import lifecycle
 from labrys.control.run.final.recap import Recap
+from labrys.control.run.options import RunOptions
 from labrys.control.run.steps.recording import Recording
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.stored import spec_of
 from labrys.control.store.run_directory import RunDirectory
 from labrys.workloads.final_writes import Past
 from labrys.workloads.keyed_workload import last_used
@@ -35,7 +36,11 @@ def test_a_recap_knows_what_the_whole_history_says(
 ) -> None:
     monkeypatch.setattr("labrys.control.run.final.recap._BATCH_LINES", 7)
     run = RunDirectory(path)
-    scenario, history, faults = Scenario.of(run.spec()), run.read_history(), read_ledger(run.ledger)
+    scenario, history, faults = (
+        Scenario.of(spec_of(run)),
+        run.read_history(),
+        read_ledger(run.ledger),
+    )
     ledger: list[FaultEvent] = []
     recap = Recap(scenario, lambda: ledger)
     for op in history.ops:
@@ -67,9 +72,7 @@ def test_with_a_recap_the_same_final_phase_needs_no_history(
     spec = resolve({"env": "sim", "seed": 1, "nodes": 1, "time_limit": 1.0})
 
     def history() -> bytes:
-        outcome = lifecycle.run_test(
-            spec, tmp_path, interruption=Interruption(), say=print, draw=False
-        )
+        outcome = lifecycle.run_test(spec, tmp_path, RunOptions(say=print, draw=False))
         assert outcome.exit_code == 0
         return outcome.run.history.read_bytes()
 

@@ -9,8 +9,9 @@ from labrys.control.errors import UsageError
 from labrys.control.nemesis.ledger import Ledger, in_force, read_ledger
 from labrys.control.run.heal.command import close_ledgers, heal_and_print
 from labrys.control.run.heal.docker import Healed
-from labrys.control.spec.spec import resolve
-from labrys.control.store.run_directory import RunDirectory, create_run
+from labrys.control.scenario.resolve import resolve
+from labrys.control.store.new_run import create_run
+from labrys.control.store.run_directory import RunDirectory
 
 pytestmark = pytest.mark.integration
 

@@ -11,7 +11,7 @@ from labrys.checkers.logs.marks import GAP, STARTED
 from labrys.control.environments.backends import NETNS
 from labrys.control.errors import UsageError
 from labrys.control.run.logs import log_files
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 from labrys.control.store.files.log_files import read_log_files
 from labrys.control.systems.process_system import ProcessSystem
 

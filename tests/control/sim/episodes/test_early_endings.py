@@ -6,12 +6,12 @@ import pytest
 from tests.results import results_from
 
 from labrys.checkers.fault import FaultStage
-from labrys.control.base.interruption import Interruption
 from labrys.control.judging.failures.names import sentences_of
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run.deployment import early_crashes
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec.spec import resolve
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import resolve
 
 pytestmark = pytest.mark.integration(needs="native")
 
@@ -31,9 +31,7 @@ THEN_RESTARTS = {**STALLS, "restart-storm": {"targets": ["worker"], "optional": 
 
 def run(folder, style, faults, **fields):
     spec = resolve({**TEST, "system_options": {"style": style}, "faults": faults, **fields})
-    outcome = run_test(
-        spec, folder, interruption=Interruption(), say=str, to_the_end=False, draw=False
-    )
+    outcome = run_test(spec, folder, RunOptions(say=str, to_the_end=False, draw=False))
     ledger = read_ledger(outcome.run.ledger)
     return outcome.results.as_dict(), [
         each.kind for each in ledger if each.stage is FaultStage.APPLIED

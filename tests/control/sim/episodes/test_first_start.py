@@ -15,7 +15,7 @@ from labrys.control.experiments.regression.variations import variations_of
 from labrys.control.hunt.search.covered import Covered
 from labrys.control.judging.failures.names import sentences_of
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 TEST = {
     "env": "sim",

@@ -10,7 +10,7 @@ from labrys.control.experiments.listed import with_listed_steps
 from labrys.control.hunt.search.covered import Covered
 from labrys.control.hunt.swarm import vary
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 pytestmark = pytest.mark.integration(needs="native")
 

@@ -9,7 +9,7 @@ from tests.control.nemesis.test_application import played
 
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import assert_possible
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 RELAY = {"env": "sim", "system": str(Path(__file__).with_name("relay.py")), "seed": 1}
 RELAY |= {"rate": 10, "concurrency": 2, "fault_rounds": 2}

@@ -8,13 +8,14 @@ import pytest
 from tests import needs
 from tests.whole_runs import WholeRun
 
-from labrys.control.base.interruption import Interruption
 from labrys.control.experiments.shrinking.smaller import explicit, with_faults
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.timing.fault_plan import at_their_places
 from labrys.control.report.data.faults import fault_lives
 from labrys.control.run.lifecycle import Outcome, run_test
-from labrys.control.spec.spec import Spec, resolve
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import resolve
+from labrys.control.spec.spec import Spec
 from labrys.control.systems import example
 
 pytestmark = pytest.mark.integration
@@ -33,7 +34,7 @@ def spec_of(mode: str, faults: Any, **more: Any) -> Spec:
 
 
 def played(spec: Spec, folder: Path) -> Outcome:
-    return run_test(spec, folder, interruption=Interruption(), say=lambda _: None, draw=False)
+    return run_test(spec, folder, RunOptions(draw=False))
 
 
 def events_of(outcome: Outcome) -> list[dict[str, Any]]:

@@ -14,9 +14,9 @@ from labrys.control.errors import UsageError
 from labrys.control.experiments.shrinking.smaller import explicit, with_faults
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.timing.fault_plan import at_their_places
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.sim.kernel.programs.exchanges import Exchange
-from labrys.control.spec.scenario.scenario import Scenario
-from labrys.control.spec.spec import resolve
 
 MAIL = str(Path(__file__).with_name("mail.py"))
 simulated = pytest.mark.integration(needs="simulator")

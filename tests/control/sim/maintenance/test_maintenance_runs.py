@@ -16,7 +16,8 @@ from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.nemesis import assert_possible
 from labrys.control.nemesis.timing.fault_plan import at_their_places
 from labrys.control.report.data.faults import fault_lives
-from labrys.control.spec.spec import Spec, resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.spec.spec import Spec
 
 pytestmark = pytest.mark.integration
 

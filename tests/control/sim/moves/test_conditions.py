@@ -18,8 +18,9 @@ from labrys.control.hunt.search.covered import Covered
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.timing.moves.condition_episodes import ConditionEpisodes
 from labrys.control.nemesis.timing.moves.move_dice import Dice
-from labrys.control.spec.spec import read_spec, resolve
-from labrys.control.store.plans import moves_in
+from labrys.control.scenario.plans import moves_in
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.spec_file import read_spec
 
 pytestmark = pytest.mark.integration
 

@@ -15,8 +15,9 @@ from labrys.control.experiments.replay.replay import as_recorded, difference_bet
 from labrys.control.moves.asking import Asking
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.report.data.faults import fault_lives
-from labrys.control.spec.spec import read_spec, resolve
-from labrys.control.store.plans import moves_in
+from labrys.control.scenario.plans import moves_in
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.spec_file import read_spec
 from labrys.control.systems.registry import find_system, workloads_for
 
 pytestmark = pytest.mark.integration

@@ -9,7 +9,8 @@ from tests.whole_runs import WholeRun
 
 from labrys.control.experiments.replay.replay import difference_between
 from labrys.control.sim.native import links
-from labrys.control.store.run_directory import RunDirectory, create_runs_dir
+from labrys.control.store.new_run import create_runs_dir
+from labrys.control.store.run_directory import RunDirectory
 
 PROGRAM = """
 import os, sys

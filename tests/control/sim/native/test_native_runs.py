@@ -8,14 +8,15 @@ import msgspec
 import pytest
 from tests.control.sim.routine.notes_runs import NOTES
 
-from labrys.control.base.interruption import Interruption
 from labrys.control.experiments.replay.replay import compared, recorded_for
 from labrys.control.hunt.trial import Trial
 from labrys.control.nemesis import shim
 from labrys.control.run.lifecycle import run_test
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario import stored
+from labrys.control.scenario.resolve import fetch_for, resolve
 from labrys.control.sim.native import bytecode, requirements
 from labrys.control.spec.project.tested import read_tested
-from labrys.control.spec.spec import fetch_for, resolve
 from labrys.control.store.files.digests import read_digests
 from labrys.control.testing.marked import Wishes, make_cluster
 
@@ -67,7 +68,7 @@ def spec_of(fields_of):
 @pytest.fixture
 def run(tmp_path):
     def run_it(spec):
-        return run_test(spec, tmp_path, interruption=Interruption(), say=print, draw=False)
+        return run_test(spec, tmp_path, RunOptions(say=print, draw=False))
 
     return run_it
 
@@ -199,7 +200,7 @@ def test_a_finding_that_the_seed_does_not_decide_is_not_called_repeatable(
 def test_clients_that_the_python_guest_refuses_move_to_the_kernel(spec_of, run):
     outcome = run(spec_of(forks=True))
     assert outcome.results.verdict == "valid"
-    assert outcome.run.spec().native
+    assert stored.spec_of(outcome.run).native
     assert "--native" in outcome.results.rerun
     assert "the program starts another program" in outcome.run.log.read_text()
 

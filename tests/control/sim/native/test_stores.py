@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from labrys.control.base.interruption import Interruption
 from labrys.control.experiments.replay.replay import compared
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec.spec import resolve
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import resolve
 
 STORES = Path(__file__).with_name("stores")
 BUILDS = {
@@ -40,10 +40,7 @@ def test_a_correct_store_is_valid_and_repeats(language, tmp_path):
             "system_options": {"built": str(built), "start": start},
         }
     )
-    first, second = (
-        run_test(spec, tmp_path, interruption=Interruption(), say=print, draw=False)
-        for _ in range(2)
-    )
+    first, second = (run_test(spec, tmp_path, RunOptions(say=print, draw=False)) for _ in range(2))
     assert first.results.verdict == "valid"
     assert "simulation" not in first.results.as_dict()["checkers"]
     assert compared(first.run, second.run).startswith("identical")

@@ -12,9 +12,9 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from labrys.control.base.interruption import Interruption
 from labrys.control.run.lifecycle import run_test
-from labrys.control.spec.spec import resolve
+from labrys.control.run.options import RunOptions
+from labrys.control.scenario.resolve import resolve
 from labrys.control.store.run_directory import RunDirectory
 
 FAULTS = [
@@ -37,13 +37,7 @@ def _digests(file: str, seeds: range) -> Iterator[str]:
     with tempfile.TemporaryDirectory() as folder:
         for seed in seeds:
             spec = resolve({**fields, "seed": seed, "time_limit": 3.0, "rate": 40.0})
-            outcome = run_test(
-                spec,
-                Path(folder),
-                interruption=Interruption(),
-                say=lambda line: None,
-                draw=False,
-            )
+            outcome = run_test(spec, Path(folder), RunOptions(draw=False))
             assert outcome.results.verdict != "error", outcome.results.as_dict()["errors"]
             yield digest(outcome.run)
             shutil.rmtree(outcome.run.path)

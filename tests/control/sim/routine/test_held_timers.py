@@ -3,7 +3,7 @@
 import pytest
 from tests.control.nemesis.test_application import played
 
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 
 SYSTEM = '''
 from labrys.system import JsonClient, ProcessSystem

@@ -9,7 +9,8 @@ from tests.whole_runs import WholeRun
 
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import assert_possible, parse_faults
-from labrys.control.nemesis.timing.fault_plan import PlannedFault
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
+from labrys.control.scenario.timing import fault_options
 from labrys.control.sim.kernel.cut_response import CutResponse
 from labrys.control.spec.spec import Spec
 
@@ -84,7 +85,7 @@ def test_the_responses_to_clients_can_be_spared(tmp_path, to_clients):
 def test_cuts_are_refused_without_simulated_tcp(env, system, given):
     spec = Spec(fault_plan=[PlannedFault(at_s=0, hold_s=1, kind="answers", **given)])
     with pytest.raises(UsageError, match="answers: modes: cut: not available"):
-        assert_possible(spec.fault_options, env, system)
+        assert_possible(fault_options(spec), env, system)
 
 
 @pytest.mark.parametrize("options", [{"modes": ["half"]}, {"modes": []}, {"to_clients": False}])

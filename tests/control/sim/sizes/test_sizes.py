@@ -10,8 +10,9 @@ from tests.whole_runs import WholeRun
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import ALL, assert_possible, possible
 from labrys.control.nemesis.network.net import Fragment
+from labrys.control.scenario.resolve import resolve
 from labrys.control.sim.native.guest import NativeGuest
-from labrys.control.spec.spec import Spec, resolve
+from labrys.control.spec.spec import Spec
 
 SIMULATED = pytest.mark.integration(needs="simulator")
 VALUES = str(Path(__file__).with_name("values.py"))

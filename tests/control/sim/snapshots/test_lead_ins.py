@@ -8,8 +8,8 @@ from tests.control.sim.snapshots.branching import KEEPER, SHORT, assert_equal_ru
 from tests.control.systems.needs import needs_package_of
 
 from labrys.control.run.branches.branches import Branches
-from labrys.control.spec.scenario import lead_in
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario import lead_in
+from labrys.control.scenario.resolve import resolve
 
 native = pytest.mark.integration(needs="native")
 WRITES = [

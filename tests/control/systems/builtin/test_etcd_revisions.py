@@ -14,7 +14,7 @@ from labrys.checkers.op import OpType
 from labrys.checkers.promises.kept import Promises
 from labrys.checkers.run.stats import Stats
 from labrys.control.errors import UsageError
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 from labrys.control.systems.builtin.etcd_revisions.client import Revisions
 from labrys.control.systems.builtin.etcd_revisions.gateway import Known, encoded
 from labrys.control.systems.builtin.etcd_revisions.watch import Watch

@@ -12,7 +12,7 @@ from tests.control.run.loopback import LoopbackEnvironment
 from tests.control.systems.answering import serving
 
 from labrys.control.errors import MachineError, UsageError
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 from labrys.control.systems.builtin.goraft import Goraft, GoraftClient
 from labrys.control.systems.process_system import Access
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError

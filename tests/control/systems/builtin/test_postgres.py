@@ -15,7 +15,7 @@ from tests.control.run.loopback import LoopbackEnvironment
 from tests.control.systems.needs import needs_package_of
 
 from labrys.control.errors import UsageError
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 from labrys.control.systems.builtin import postgres, postgres_client
 from labrys.control.systems.builtin.postgres import Postgres
 from labrys.control.systems.builtin.postgres_client import APPEND, CAS, GET, PostgresClient

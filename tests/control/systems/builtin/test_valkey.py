@@ -8,7 +8,7 @@ from tests.control.nemesis.nemesis_fakes import FakeEnvironment
 from tests.control.systems.programs import program
 
 from labrys.control.errors import MachineError, UsageError
-from labrys.control.spec.spec import resolve
+from labrys.control.scenario.resolve import resolve
 from labrys.control.systems.builtin.valkey import Valkey
 from labrys.control.systems.install import packages
 

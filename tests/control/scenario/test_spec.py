@@ -12,11 +12,15 @@ from labrys.control.cli.spec_options import spec_fields
 from labrys.control.cli.test import test as command_of_test
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import ALL
-from labrys.control.nemesis.timing.fault_plan import PlannedFault
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
+from labrys.control.scenario.plans import read_operations
+from labrys.control.scenario.rerun import rerun_command
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.spec_file import read_spec
 from labrys.control.spec.faults_notation import parse_faults_notation
-from labrys.control.spec.spec import Spec, read_spec, rerun_command, resolve, stream, to_yaml
-from labrys.control.store.plans import read_operations
-from labrys.workloads.generator.operation_plan import PlannedOperation
+from labrys.control.spec.spec import Spec, stream
+from labrys.control.spec.writing import to_yaml
+from labrys.workloads.planned_operation import PlannedOperation
 
 
 def refused(fields: dict[str, Any]) -> str:

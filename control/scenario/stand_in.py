@@ -16,7 +16,9 @@ import msgspec
 from labrys.control.base.stored_file import read_stored
 from labrys.control.nemesis.nemesis import PACKAGES, parse_faults
 from labrys.control.nemesis.timing.moves.moves import Move
-from labrys.control.spec.spec import Spec, resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.timing import fault_options
+from labrys.control.spec.spec import Spec
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.control.systems.registry import find_workload
 from labrys.control.systems.user_code.file_names import is_file, split
@@ -77,7 +79,7 @@ def with_stand_in(fields: Mapping[str, Any]) -> Spec | None:
     if isinstance(written.moves, list):  # They may name such faults too.
         kept["moves"] = [Move() for _ in written.moves]
     spec = resolve(kept)
-    if isinstance(options := written.fault_options, Mapping):
+    if isinstance(options := fault_options(written), Mapping):
         parse_faults({kind: options[kind] for kind in options if kind in PACKAGES})
     restored = {key: getattr(written, key) for key in (*_OF_FAULTS, "moves")}
     return msgspec.structs.replace(spec, **restored)

@@ -11,10 +11,11 @@ import msgspec
 from msgspec.structs import replace
 
 from labrys.checkers.fault_kinds import KINDS
+from labrys.control.scenario.timing import fault_options
 
 if TYPE_CHECKING:
     from labrys.control.spec.spec import Spec
-    from labrys.workloads.generator.operation_plan import PlannedOperation
+    from labrys.workloads.planned_operation import PlannedOperation
 
 PASSIVE_KINDS: Final = frozenset(name for name, kind in KINDS.items() if kind.is_passive)
 _POWER: Final = "power"
@@ -37,7 +38,7 @@ def key_of(spec: Spec, until_s: float) -> bytes | None:
     """Return what is equal for tests that run alike until a time; None if a fault comes sooner."""
     if end_s(spec) < until_s:
         return None
-    options, ops = spec.fault_options, operations_before(spec, until_s)
+    options, ops = fault_options(spec), operations_before(spec, until_s)
     start = replace(
         spec, name=None, regression=False, time_limit=until_s, fault_plan=[], operations=ops
     )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
@@ -20,8 +20,9 @@ from labrys.control.environments.backends import (
     backend_of,
 )
 from labrys.control.errors import UsageError
+from labrys.control.scenario import roles
 from labrys.control.spec.compose import model as compose_model
-from labrys.control.spec.scenario import roles
+from labrys.control.spec.spec import MAELSTROM
 from labrys.control.systems.hosting.system import host_of
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.control.systems.roles.stack import Stack
@@ -30,7 +31,6 @@ from labrys.control.systems.user_code.file_names import short_name
 if TYPE_CHECKING:
     from labrys.control.spec.spec import Spec
 
-MAELSTROM: Final = "maelstrom"
 _HOST = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*")
 
 

@@ -5,7 +5,8 @@ from pathlib import Path
 import pytest
 
 from labrys.control.errors import UsageError
-from labrys.control.spec.spec import read_spec, resolve
+from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.spec_file import read_spec
 
 WITH_WORKER = str(Path(__file__).parents[1] / "sim/episodes/working.py")
 

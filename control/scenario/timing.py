@@ -33,14 +33,15 @@ from labrys.control.nemesis.nemesis import (
 from labrys.control.nemesis.targets.target_words import role_in, words_in
 from labrys.control.nemesis.timing import pivots
 from labrys.control.nemesis.timing.episodes.application import ApplicationRounds
-from labrys.control.nemesis.timing.fault_plan import check_names, check_plan
+from labrys.control.nemesis.timing.fault_plan import check_names, check_plan, options_of
 from labrys.control.nemesis.timing.isolation_writes import IsolationWrites
 from labrys.control.nemesis.timing.maintenance import MaintenanceRounds
-from labrys.control.nemesis.timing.moves import moves
+from labrys.control.nemesis.timing.moves import checks, moves
 from labrys.control.nemesis.timing.moves.drawn_moves import drawn_moves, with_commands
 from labrys.control.nemesis.timing.moves.moves import Move
 from labrys.control.nemesis.timing.progress import Progress
 from labrys.control.nemesis.timing.rounds import MixedRounds
+from labrys.control.nemesis.timing.schedule import Timetable
 from labrys.control.systems.base import KeepsData
 from labrys.control.systems.registry import faults_in_file_of, find_system
 from labrys.control.systems.roles.stack import classes_of, without_data
@@ -55,7 +56,7 @@ from labrys.workloads.promises.steering import Steering
 from labrys.workloads.promises.workload import PromiseWorkload
 
 if TYPE_CHECKING:
-    from labrys.control.spec.scenario.scenario import Scenario
+    from labrys.control.scenario.scenario import Scenario
     from labrys.control.spec.spec import Spec
 
 APPLICATION, CLUSTER = "application", "cluster"
@@ -81,6 +82,19 @@ class FixedTimes:
         """How long the main phase lasts, in words."""
         return f"{self.spec.time_limit:g} s"
 
+    @property
+    def timetable(self) -> Timetable:
+        """How often faults come, and how long they last."""
+        spec = self.spec
+        return Timetable(
+            interval_s=spec.fault_interval,
+            quiet_s=spec.fault_quiet,
+            at_once=spec.faults_at_once,
+            time_limit_s=spec.time_limit,
+            rounds=spec.fault_rounds,
+            pivots=spec.pivots,
+        )
+
     def check_flags(self) -> None:
         """Raise UsageError for flags that belong to another timing."""
         if self.spec.pivots is not None:
@@ -90,7 +104,7 @@ class FixedTimes:
         """Raise UsageError if these faults have invalid options, or do not suit this timing."""
         spec = self.spec
         options = parse_faults(faults, spec.node_names, packages_for(spec.system))
-        spec.timetable.check({kind: options[kind] for kind in _scheduled(faults)})
+        self.timetable.check({kind: options[kind] for kind in _scheduled(faults)})
 
     def generator(self, scenario: Scenario, nemesis: Nemesis, progress: Progress) -> Generator:
         """Return the operations of the clients and the nemesis, without the time limit."""
@@ -113,7 +127,7 @@ class FixedTimes:
         return IsolationWrites(both, steering, mask_of(one_per_node))
 
     def _faults(self, nemesis: Nemesis) -> Generator:
-        return nemesis.generator(self.spec.timetable)
+        return nemesis.generator(self.timetable)
 
 
 class Listed(FixedTimes):
@@ -271,7 +285,7 @@ class Moves(FixedTimes):
         rng = Random(f"{spec.seed}/moves")
         drawn = drawn_moves(
             spec.moves,
-            {kind: self._options_of(kind) for kind in _scheduled(spec.fault_options)},
+            {kind: self._options_of(kind) for kind in _scheduled(fault_options(spec))},
             rng,
             has_minority=self._has_minority,
             has_files=self._has_files,
@@ -304,7 +318,7 @@ class Moves(FixedTimes):
                 except UsageError as error:
                     problem = str(error).removeprefix("faults: ")
                     raise UsageError(f"moves: move {number}: under: {problem}") from error
-                if option := moves.decided_option(given):
+                if option := checks.decided_option(given):
                     raise UsageError(
                         f"moves: move {number}: under: {option}: a condition begins with its move; "
                         "leave this option out"
@@ -327,7 +341,7 @@ class Moves(FixedTimes):
     def check_faults(self, faults: Faults) -> None:
         """See `FixedTimes`."""
         spec = self.spec
-        if option := moves.decided_option(faults):
+        if option := checks.decided_option(faults):
             raise UsageError(f"faults: {option}: --moves sets this option itself; leave it out")
         parse_faults(faults, spec.node_names, packages_for(spec.system))
         listed = spec.moves if isinstance(spec.moves, list) else ()
@@ -340,7 +354,7 @@ class Moves(FixedTimes):
             )
         if len(named) > 1:
             raise UsageError(f"moves: all moves must act on one role, not on {' and '.join(named)}")
-        moves.check(spec.moves or 0, [*faults], has_minority=self._has_minority)
+        checks.check(spec.moves or 0, [*faults], has_minority=self._has_minority)
         self._check_conditions(listed)
         if any(move.until_file or move.slow_files for move in listed) and not self._has_files:
             raise UsageError(
@@ -389,6 +403,11 @@ class UnderLoad(OneAtATime):
 
 
 Timing = FixedTimes | Listed | Rounds | PivotRounds | OneAtATime | Moves
+
+
+def fault_options(spec: Spec) -> Faults:
+    """Return the kinds with their options; in a fixed plan each fault has its own options."""
+    return spec.faults or options_of(spec.fault_plan)
 
 
 def interrupts_first_start(spec: Spec) -> bool:
@@ -503,7 +522,7 @@ def _in_rounds(
     keeps_rate = has_promise or (spec.fault_rounds is None and script is not MaintenanceRounds)
     return nemesis.in_rounds(
         script,
-        spec.timetable,
+        scenario.timing.timetable,
         clients,
         progress,
         spec.ops_per_s,

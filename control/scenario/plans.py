@@ -15,19 +15,23 @@ from labrys.control.errors import UsageError
 from labrys.control.nemesis.events.events import FILE
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.nemesis import KINDS, PACKAGES
-from labrys.control.nemesis.timing.fault_plan import PlannedFault, faults_of
+from labrys.control.nemesis.timing.fault_plan import faults_of
 from labrys.control.nemesis.timing.moves import moves
+from labrys.control.nemesis.timing.moves.marks import number_of
 from labrys.control.nemesis.timing.moves.moves import Move
+from labrys.control.nemesis.timing.planned_fault import PlannedFault
+from labrys.control.scenario.scenario import Scenario
+from labrys.control.scenario.stored import spec_of, unchecked_spec_of
 from labrys.control.spec.project.secret_options import assert_has_secrets, with_secrets
 from labrys.control.spec.project.trust import assert_may_start
-from labrys.control.spec.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 from labrys.control.spec.yaml_file import YamlFile, yaml_value
 from labrys.control.store.run_directory import RunDirectory, find_run
 from labrys.control.store.run_state import SPEC
 from labrys.workloads import option_error
 from labrys.workloads.generator import MARKS
-from labrys.workloads.generator.operation_plan import PlannedOperation, operations_of
+from labrys.workloads.generator.operation_plan import operations_of
+from labrys.workloads.planned_operation import PlannedOperation
 from labrys.workloads.promises.workload import PromiseWorkload
 
 Entry = type[PlannedFault] | type[PlannedOperation]
@@ -76,7 +80,7 @@ def faults_in(run: RunDirectory) -> list[PlannedFault]:
     packages = KINDS if run.has_spec else PACKAGES
     starts = {package.start_f: kind for kind, package in packages.items()}
     stops = {package.stop_f: kind for kind, package in packages.items()}
-    for kind in run.spec_unchecked().fault_kinds if run.has_spec else ():
+    for kind in unchecked_spec_of(run).fault_kinds if run.has_spec else ():
         # It may be one of the system's file, which need not be executed for this.
         starts.setdefault(f"start-{kind}", kind)
         stops.setdefault(f"stop-{kind}", kind)
@@ -95,7 +99,7 @@ def planned(
     run: RunDirectory, ops: Sequence[Op], operations: Sequence[Operation]
 ) -> list[PlannedOperation]:
     """Return the same for some `operations`. `ops` has their invocations and the nemesis events."""
-    spec = run.spec_unchecked()
+    spec = unchecked_spec_of(run)
     if spec.concurrency < 1:
         raise UsageError(f"{run.path / SPEC}: concurrency must be at least 1")
     # On a busy machine the phase begins a moment after its mark, to which the times are relative:
@@ -107,7 +111,7 @@ def planned(
     ]
     # Only a marked client has such results. The files of other runs need not be executed for this.
     has_results = any(is_result(operation.value) for operation in operations)
-    if has_results and isinstance(workload := Scenario.of(run.spec()).workload, PromiseWorkload):
+    if has_results and isinstance(workload := Scenario.of(spec_of(run)).workload, PromiseWorkload):
         phases = Phases(ops)
         planned = workload.as_list(planned, (it for it in operations if phases.of(it.call) == MAIN))
     if MARK in repr(planned):  # a label must not be sent in place of its value
@@ -156,7 +160,7 @@ def moves_in(run: RunDirectory) -> list[PlayedMove]:
             ends[plan["move"] - 1] = {}
     main_ns, played = Phases(ops).began_ns.get(MAIN, 0), []
     for op in ops:
-        if (number := moves.number_of(op)) is not None:
+        if (number := number_of(op)) is not None:
             fields = {name: value for name, value in op.value.items() if name != "move"}
             move = msgspec.convert(fields | ends.get(number, {}), Move)
             played.append(PlayedMove((op.time - main_ns) / 1e9, move, number in ends))
@@ -171,7 +175,7 @@ def time_limit_of(run: RunDirectory) -> float:
     """
     ops = _outline(run)
     marks = {op.value: op.time for op in ops if op.f == PHASE}
-    limit_s = _extended_limit_s(ops, run.spec())
+    limit_s = _extended_limit_s(ops, spec_of(run))
     if MAIN not in marks or HEAL not in marks:
         return limit_s
     return min(limit_s, round((marks[HEAL] - marks[MAIN]) / 1e9 + _MARGIN_S, 3))

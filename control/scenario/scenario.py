@@ -15,10 +15,10 @@ from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import build_packages, packages_for
 from labrys.control.nemesis.package import FaultPackage
+from labrys.control.scenario import set_up
+from labrys.control.scenario.timing import Timing, fault_options, timing_of
 from labrys.control.spec.compose import contents
 from labrys.control.spec.compose.systems import with_volumes
-from labrys.control.spec.scenario import set_up
-from labrys.control.spec.scenario.timing import Timing, timing_of
 from labrys.control.systems.process_system import Access, ProcessSystem
 from labrys.control.systems.registry import find_system, find_workload
 from labrys.control.systems.roles.stack import classes_of
@@ -218,7 +218,7 @@ class Scenario:
         """Construct a variant of the system's class, such as the one for a simulator."""
         spec = self.spec
         system = variant(env, seed=set_up.seed_of(spec), bug=spec.bug, options=spec.system_options)
-        if spec.aims_at_leader:
+        if set_up.aims_at_leader(spec):
             system._observe_leader()
         if self.backend.uses_given_containers:
             vars(system)["data_outlives_runs"] = True
@@ -230,4 +230,4 @@ class Scenario:
         """Construct the faults of the test. A simulator's `variants` replace their base classes."""
         classes = dict(packages_for(self.spec.system))
         classes |= {each.kind: each for each in variants if issubclass(each, classes[each.kind])}
-        return build_packages(self.spec.fault_options, system.env, system, classes)
+        return build_packages(fault_options(self.spec), system.env, system, classes)

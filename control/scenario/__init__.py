@@ -1,0 +1,1 @@
+"""Looks up the names in a spec: its system, workload, faults, backend and timing."""
