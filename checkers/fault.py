@@ -54,7 +54,7 @@ class FaultEvent(msgspec.Struct, frozen=True, omit_defaults=True):
     """What was intended, e.g. `{"shape": "halves", "grudge": {"n1": ["n3"]}}`."""
     observed: dict[str, Any] = {}
     """Evidence read back, by node, e.g. `{"n1": {"packets": 12}}`."""
-    bit: bool | None = None
+    took_effect: bool | None = msgspec.field(default=None, name="bit")
     """On evidence: whether the fault was seen to take effect. None: nobody looked."""
     error: str | None = None
     at: dict[str, Any] = {}

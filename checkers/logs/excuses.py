@@ -271,7 +271,7 @@ class Excuses:
     def _seen(self, kind: str) -> Iterator[tuple[FaultEvent, Mapping[str, Any]]]:
         """Yield the evidence of faults that took effect there."""
         for event in self._events:
-            if event.kind == kind and event.bit:
+            if event.kind == kind and event.took_effect:
                 facts = event.observed.get(self._node) if event.observed else {}
                 if isinstance(facts, dict):
                     yield event, facts

@@ -118,10 +118,14 @@ class _Coverage:
         kinds = {kind: {"applied": 0, "bit": 0, "failed": 0} for kind in planned}
         in_vain = {*self._aims.missed, *self._without_data}
         # Evidence may be read more than once for one fault: count faults, not readings.
-        for kind, fault, stage, bit in {(e.kind, e.id, e.stage, e.bit) for e in faults}:
+        for kind, fault, stage, took_effect in {
+            (e.kind, e.id, e.stage, e.took_effect) for e in faults
+        }:
             counts = kinds.setdefault(kind, {"applied": 0, "bit": 0, "failed": 0})
             counts["applied"] += stage is FaultStage.APPLIED
-            counts["bit"] += stage is FaultStage.EVIDENCE and bit is True and fault not in in_vain
+            counts["bit"] += (
+                stage is FaultStage.EVIDENCE and took_effect is True and fault not in in_vain
+            )
             counts["failed"] += stage is FaultStage.FAILED
         return kinds
 

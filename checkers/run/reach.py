@@ -50,7 +50,9 @@ def _times_without_nodes(
     """Yield the first half of each fault that stopped all nodes. In the second they may start."""
     began_ns = dict[int, int]()
     for event in faults:
-        is_total = effects_of(event).halts_node and event.bit and {*nodes} <= {*event.targets}
+        is_total = (
+            effects_of(event).halts_node and event.took_effect and {*nodes} <= {*event.targets}
+        )
         is_down = all(_shows_halt(event.observed.get(node)) for node in nodes)
         if event.stage is FaultStage.EVIDENCE and is_total and is_down:
             began_ns.setdefault(event.id, event.time)

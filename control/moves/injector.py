@@ -42,7 +42,7 @@ class Injector:
             if kind in kinds and self.in_force.pop(kind, None) is not None:
                 background = self.background(kind)
                 self._invoke(kind, package.stop_f, None, {})
-                if background is not None and background.result and background.result.bit:
+                if background is not None and background.result and background.result.took_effect:
                     self.effective.add(kind)
                 if kind in self.late and self._nemesis.active.of(kind):
                     self.in_force[kind] = True  # perhaps it needs a node that is away

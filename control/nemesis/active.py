@@ -107,7 +107,7 @@ class ActiveFaults:
             }
             fault.held = outcome.done.keys() - missed
         self._check_pauses(fault.package)
-        if not outcome.bit and self._has_exited_target(fault, outcome):
+        if not outcome.took_effect and self._has_exited_target(fault, outcome):
             self.missed |= {fault.id}
 
     def _has_exited_target(self, fault: ActiveFault, outcome: Outcome) -> bool:
@@ -154,7 +154,7 @@ class ActiveFaults:
             fault.held = fault.held & outcome.errors.keys()
         shared = self._spared(last.package, last.lane)
         # An undo has seen nothing on the nodes that it has spared.
-        if outcome.bit or shared.isdisjoint(last.package.acts_on(last.planned)):
+        if outcome.took_effect or shared.isdisjoint(last.package.acts_on(last.planned)):
             self._record_evidence(last, outcome)
         if outcome.errors:
             self.record(last, FaultStage.FAILED, error=error_text(outcome.errors))
@@ -172,10 +172,10 @@ class ActiveFaults:
 
     def _record_evidence(self, fault: ActiveFault, outcome: Outcome) -> None:
         """Record what a step has read back, if it can know whether the fault took effect."""
-        if outcome.bit:
+        if outcome.took_effect:
             self.missed -= {fault.id}
-        if outcome.bit is not None:
-            facts = {"observed": outcome.observed, "bit": outcome.bit}
+        if outcome.took_effect is not None:
+            facts = {"observed": outcome.observed, "took_effect": outcome.took_effect}
             self.record(fault, FaultStage.EVIDENCE, targets=fault.planned.targets, **facts)
 
     # ---- faults of one kind -------------------------------------------------------------------
@@ -246,7 +246,7 @@ class ActiveFaults:
             FaultStage.EVIDENCE,
             targets=changed,
             observed={node: outcome.observed.get(node, {}) | change for node in changed},
-            bit=outcome.bit or None,
+            took_effect=outcome.took_effect or None,
             error=error_text(outcome.errors) or None,
         )
 

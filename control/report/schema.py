@@ -92,7 +92,7 @@ class FaultData(msgspec.Struct, frozen=True):
     planned: int | None
     applied: int | None
     undone: int | None
-    bit: bool | None
+    took_effect: bool | None = msgspec.field(name="bit")
     """Whether it was seen to take effect; None: nobody looked."""
     evidence: str
     error: str | None

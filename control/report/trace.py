@@ -108,7 +108,7 @@ def _fault_args(fault: FaultData) -> dict[str, Any]:
         "id": fault.id,
         "targets": fault.targets,
         "plan": fault.plan,
-        "took effect": fault.bit,
+        "took effect": fault.took_effect,
         "evidence": fault.evidence,
         "error": fault.error,
     }

@@ -42,7 +42,9 @@ class Played:
         self.faults += [
             FaultEvent(stage=FaultStage.PLANNED, targets=tuple(targets), plan=dict(plan), **same),
             FaultEvent(stage=FaultStage.APPLIED, **same),
-            FaultEvent(stage=FaultStage.EVIDENCE, bit=True, observed=dict(observed), **same),
+            FaultEvent(
+                stage=FaultStage.EVIDENCE, took_effect=True, observed=dict(observed), **same
+            ),
         ]
         if until_s is not None:
             undone = same | {"time": round(until_s * SECOND)}

@@ -42,7 +42,7 @@ def table(names: Sequence[str], hosts: Sequence[str] = ()) -> list[Row]:
     found = {name: try_faults(name, hosts) for name in names}
     rows = []
     for kind, package in PACKAGES.items():
-        mechanism, undo = package.mechanism, package.cure_word
+        mechanism, undo = package.mechanism, package.undo_description
         if only.is_simulated:
             mechanism = fault_kind(kind).simulated_mechanism or mechanism
             undo = fault_kind(kind).simulated_undo or undo
@@ -59,7 +59,7 @@ def _of_messages() -> Iterator[Row]:
         is_offered = package.is_offered(LOCAL.env) and layer.NEED not in package.needs
         if not is_offered or package.refusal(Maelstrom, {}) is not None:
             continue
-        words = package.mechanism, package.evidence, package.cure_word
+        words = package.mechanism, package.evidence, package.undo_description
         if issubclass(package, RuleFault) and kind in PACKAGES:
             words = "a rule of the router", "messages affected", "removing the rule"
         why = environments.obstacle(LOCAL.env) or package.obstacle(LOCAL.env)

@@ -97,7 +97,7 @@ class Covered(msgspec.Struct, frozen=True):
 
 
 def _effective_faults(ledger: Sequence[FaultEvent]) -> _Counts:
-    effective = {event.id for event in ledger if event.bit}
+    effective = {event.id for event in ledger if event.took_effect}
     return _sum(
         {event.kind: dict.fromkeys([*map(role_of, event.targets)] or [""], 1)}
         for event in ledger
@@ -130,7 +130,7 @@ def _meetings(ledger: Sequence[FaultEvent]) -> Iterator[tuple[FaultEvent, FaultE
 
     Go by the order of the ledger, because a crash and its undo can have the same time.
     """
-    effective = {event.id for event in ledger if event.bit}
+    effective = {event.id for event in ledger if event.took_effect}
     active: dict[int, FaultEvent] = {}
     for event in ledger:
         if event.stage is FaultStage.UNDONE:

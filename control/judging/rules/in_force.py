@@ -163,7 +163,7 @@ def applied(
     faults = []
     for story in stories.values():
         at = {event.stage: event.time for event in reversed(story)}
-        looked = [event.bit for event in story if event.bit is not None]
+        looked = [event.took_effect for event in story if event.took_effect is not None]
         if FaultStage.APPLIED not in at and not (with_unconfirmed and FaultStage.FAILED in at):
             continue
         targets = next((event.targets for event in story if event.targets), ())
@@ -187,7 +187,7 @@ def applied(
 
 def _note(story: Sequence[FaultEvent]) -> str:
     """Return what a reader has to know about the outcome of a fault, if anything."""
-    if not any(event.stage is FaultStage.APPLIED or event.bit for event in story):
+    if not any(event.stage is FaultStage.APPLIED or event.took_effect for event in story):
         return "not confirmed"
     seen = [(node, facts) for event in story for node, facts in event.observed.items()]
     late = [node for node, facts in seen if isinstance(facts, dict) and facts.get("grace_ran_out")]

@@ -52,7 +52,7 @@ class Age(FaultPackage):
     holds = 0.1
     mechanism = "advancing all clocks from one pending timer to the next"
     evidence = "the time that was skipped"
-    cure_word = "nothing: time does not run backwards"
+    undo_description = "nothing: time does not run backwards"
     options_type = AgeOptions
     choices = "hours"
     without = "only simulated time can be skipped; use --env sim"

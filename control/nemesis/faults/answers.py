@@ -81,11 +81,11 @@ class Answers(EventFault, AimedRuleFault):
     stop_f = "stop-losing-answers"
     mechanism = "iptables DROP of responses to clients (chain LABRYS-ANSWERS)"
     evidence = "packets dropped"
-    cure_word = "flushing the chain"
+    undo_description = "flushing the chain"
     options_type = _AnswersOptions
     system_capability = HasEndpoint
     nodes_min = 1
-    healed_word = "answers again"
+    undone_text = "answers again"
     _net_kind = net.Mute.kind
     _hits_only_servers = True
 
@@ -126,7 +126,7 @@ class Answers(EventFault, AimedRuleFault):
                 said[node] = f"does not answer {towards}"
         return Outcome(done=outcome.done | said, errors=outcome.errors)
 
-    def hurt_word(self, plan: Mapping[str, Any]) -> str:
+    def applied_text(self, plan: Mapping[str, Any]) -> str:
         """See `AimedRuleFault`."""
         return "answers no client"
 

@@ -35,17 +35,17 @@ class Bandwidth(EventFault, AimedRuleFault):
     stop_f = "stop-slow-line"
     mechanism = "iptables NFQUEUE and a helper process that throttles packets"
     evidence = "packets that had to wait"
-    cure_word = "flushing the chain, stopping the helper"
+    undo_description = "flushing the chain, stopping the helper"
     options_type = BandwidthOptions
     _drawn_option = "kbit_s"
-    healed_word = "receives at full speed"
+    undone_text = "receives at full speed"
     _net_kind = net.Limit.kind
 
-    def hurt_word(self, plan: Mapping[str, Any]) -> str:
+    def applied_text(self, plan: Mapping[str, Any]) -> str:
         """See `AimedRuleFault`."""
         return f"receives at {plan['kbit_s']:g} kbit/s"
 
-    def bites(self, facts: Mapping[str, Any]) -> bool:
+    def shows_effect(self, facts: Mapping[str, Any]) -> bool:
         """Whether packets had to wait or were dropped."""
         return bool(facts["queued"] or facts["dropped"])
 

@@ -140,7 +140,7 @@ class Clock(EventFault):
     """After processes: they continue and start with the same clocks as before."""
     mechanism = "preloaded library with settings in shared memory"
     evidence = "clock readings from a process on the node"
-    cure_word = "resetting the clocks"
+    undo_description = "resetting the clocks"
     needs: ClassVar[frozenset[str]] = frozenset({"ptrace"})
     """PostgreSQL and others refuse to run as root."""
     options_type = ClockOptions
@@ -194,7 +194,7 @@ class Clock(EventFault):
         return Outcome(
             done={node: word if effective[node] else f"no effect: {word}" for node in found},
             observed={node: _facts(seen) for node, seen in found.items()},
-            bit=any(effective.values()),
+            took_effect=any(effective.values()),
             errors=errors,
         )
 

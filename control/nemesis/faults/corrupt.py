@@ -68,7 +68,7 @@ class Corrupt(Corruption):
     """Kills nodes, damages their files and restarts them. When the fault ends, nodes that refuse to
     start are replaced."""
 
-    cure_word = "replacing nodes that refuse to start"
+    undo_description = "replacing nodes that refuse to start"
     damages = (*DAMAGES, *BLOCK_DAMAGES)
     system: FileSystem
     for_others: ClassVar[type[Corruption]] = CorruptMinority
@@ -162,7 +162,7 @@ class Corrupt(Corruption):
         """Kill the targets, damage their files, and start them on what is left."""
         plan, targets = planned.plan, planned.targets
         if not targets:
-            return Outcome(bit=False)
+            return Outcome(took_effect=False)
         if plan["damage"] == LOSE:
             return self._lose(targets)
         if plan["damage"] == TRUNCATE and not self.options.beyond:
@@ -181,7 +181,7 @@ class Corrupt(Corruption):
         return Outcome(
             done=dict.fromkeys(lost, "lost its data"),
             observed={node: {"lost_bytes": count} for node, count in lost.items()},
-            bit=any(lost.values()),
+            took_effect=any(lost.values()),
             errors=errors,
         )
 
@@ -193,7 +193,7 @@ class Corrupt(Corruption):
         if not chosen:
             return Outcome(
                 done=dict.fromkeys(planned.targets, "not damaged: no node can be removed now"),
-                bit=False,
+                took_effect=False,
             )
         _, errors = each(chosen, lambda node: self._mark(node, TRUNCATE))
         killed, kill_errors = each(chosen, self.kill)
@@ -206,11 +206,11 @@ class Corrupt(Corruption):
             _, start_errors = each(killed, self.start)
             return Outcome(
                 done=dict.fromkeys(killed, f"killed, not damaged: {error}"),
-                bit=False,
+                took_effect=False,
                 errors=errors | mark_errors | start_errors,
             )
         outcome = self._damage(planned.plan, tuple(killed))
-        return Outcome(outcome.done, outcome.observed, outcome.bit, errors | outcome.errors)
+        return Outcome(outcome.done, outcome.observed, outcome.took_effect, errors | outcome.errors)
 
     def _await_known(self, removed: Sequence[str]) -> None:
         """Wait until all others know of the removal; raises ClusterError.
@@ -234,7 +234,7 @@ class Corrupt(Corruption):
                 for node, facts in observed.items()
             },
             observed=found,
-            bit=bool(found),
+            took_effect=bool(found),
             errors=errors,
         )
 

@@ -44,9 +44,9 @@ class Delay(EventFault, AimedRuleFault):
     stop_f = "stop-delay"
     mechanism = "iptables NFQUEUE and a helper process that delays packets"
     evidence = "how long packets were delayed"
-    cure_word = "flushing the chain, stopping the helper"
+    undo_description = "flushing the chain, stopping the helper"
     options_type = DelayOptions
-    healed_word = "receives without delay"
+    undone_text = "receives without delay"
     _net_kind = net.Delay.kind
     options: DelayOptions
 
@@ -66,11 +66,11 @@ class Delay(EventFault, AimedRuleFault):
         settled = super()._with_leader({**plan, "order": drawn.get("order")})
         return settled | {"order": plan["order"]}
 
-    def hurt_word(self, plan: Mapping[str, Any]) -> str:
+    def applied_text(self, plan: Mapping[str, Any]) -> str:
         """See `AimedRuleFault`."""
         return f"receives {plan['delay_ms']:g} ms late"
 
-    def bites(self, facts: Mapping[str, Any]) -> bool:
+    def shows_effect(self, facts: Mapping[str, Any]) -> bool:
         """Whether packets were delayed for about as long as requested."""
         return bool(facts["mean_ms"] >= _EFFECTIVE_FROM * facts["asked_ms"])
 

@@ -76,7 +76,7 @@ class Disk(EventFault):
     """Early: a database that was killed before would not notice."""
     mechanism = "a FUSE file system mounted on the data directory"
     evidence = "operations that failed or waited"
-    cure_word = "ending the disk fault and restarting databases that exited"
+    undo_description = "ending the disk fault and restarting databases that exited"
     options_type = DiskOptions
     choices = "modes"
     is_one_per_node = True
@@ -134,7 +134,7 @@ class Disk(EventFault):
         return Outcome(
             done={node: state for node, (state, _) in found.items()},
             observed=observed,
-            bit=any(
+            took_effect=any(
                 facts["failed"] or facts["short"] or facts["held"] for facts in observed.values()
             ),
             errors=errors,

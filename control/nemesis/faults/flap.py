@@ -34,17 +34,17 @@ class Flap(AimedRuleFault):
     stop_f = "stop-flapping"
     mechanism = "a helper process turns iptables DROP rules on and off"
     evidence = "packets dropped"
-    cure_word = "stopping the helper, flushing the chain"
+    undo_description = "stopping the helper, flushing the chain"
     options_type = FlapOptions
     _drawn_option = "flap_ms"
-    healed_word = "receives from all peers"
+    undone_text = "receives from all peers"
     _net_kind = net.Flap.kind
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the target and how fast links flap."""
         return {**super().plan(turn, seed), "seed": f"{seed}/{turn}"}
 
-    def hurt_word(self, plan: Mapping[str, Any]) -> str:
+    def applied_text(self, plan: Mapping[str, Any]) -> str:
         """See `AimedRuleFault`."""
         return f"links from peers go up and down every {plan['flap_ms']:g} ms"
 

@@ -32,10 +32,10 @@ class Fragment(AimedRuleFault):
     stop_f = "stop-fragmenting"
     mechanism = "delivering data in pieces, through a small send buffer"
     evidence = "packets that were split"
-    cure_word = "delivering whole packets again"
+    undo_description = "delivering whole packets again"
     options_type = FragmentOptions
     nodes_min = 1
-    healed_word = "transfers whole packets"
+    undone_text = "transfers whole packets"
     options: FragmentOptions
 
     @classmethod
@@ -47,7 +47,7 @@ class Fragment(AimedRuleFault):
         """Return the targets, and whether clients are affected."""
         return super().plan(turn, seed) | {"to_clients": self.options.to_clients}
 
-    def hurt_word(self, plan: Mapping[str, Any]) -> str:
+    def applied_text(self, plan: Mapping[str, Any]) -> str:
         """See `AimedRuleFault`."""
         return "transfers data in pieces"
 

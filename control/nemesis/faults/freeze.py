@@ -28,7 +28,7 @@ class Freeze(AimedFault):
     first undo comes after a whole interval."""
     mechanism = "docker pause, or SIGSTOP to all processes of a namespace"
     evidence = "number of frozen processes"
-    cure_word = "docker unpause, SIGCONT"
+    undo_description = "docker unpause, SIGCONT"
     needs_process = True
     capability = Freezable
     without = (
@@ -43,7 +43,7 @@ class Freeze(AimedFault):
         return Outcome(
             done=dict.fromkeys(found, "frozen"),
             observed=observed,
-            bit=any(count > 0 for count in found.values()),
+            took_effect=any(count > 0 for count in found.values()),
             errors=errors,
         )
 

@@ -27,9 +27,9 @@ class Kill(CrashFault):
     """After pauses: a start leaves a paused process alone."""
     mechanism = "SIGKILL to the database"
     evidence = "state of the process"
-    cure_word = "starting the database"
-    hurt_state = State.DEAD
-    hurt_word = "killed"
+    undo_description = "starting the database"
+    applied_state = State.DEAD
+    applied_text = "killed"
     options_type: ClassVar[type[EventOptions]] = _KillOptions
     _mix: ClassVar[Sequence[str]] = (TIME, FILE, FILE, FILE, ACK, STALL)
 

@@ -31,7 +31,7 @@ class Leadership(FaultPackage):
     strike_order = 0
     mechanism = "leadership transfer by the system's API"
     evidence = "the leader afterwards"
-    cure_word = "nothing: the new leader stays"
+    undo_description = "nothing: the new leader stays"
     options_type = Options
     choices = "interval_s"
     nodes_min = 2
@@ -64,12 +64,12 @@ class Leadership(FaultPackage):
             self.system.transfer_leadership(successor, TRANSFER_TIMEOUT_S)
         except ClusterError as error:
             done = {successor: f"did not become leader: {error}"}
-            return Outcome(done, {REFUSED: str(error)}, bit=False)
+            return Outcome(done, {REFUSED: str(error)}, took_effect=False)
         before = planned.plan["from"]
         return Outcome(
             done={successor: "is leader"},
             observed={successor: {"before": before, "after": successor}},
-            bit=before is not None,
+            took_effect=before is not None,
         )
 
     def acts_on(self, planned: Planned) -> tuple[()]:

@@ -35,13 +35,13 @@ class Loss(EventFault, AimedRuleFault):
     stop_f = "stop-loss"
     mechanism = "iptables statistic DROP, chain LABRYS-LOSS"
     evidence = "packets dropped"
-    cure_word = "flushing the chain"
+    undo_description = "flushing the chain"
     options_type = LossOptions
     _drawn_option = "percent"
-    healed_word = "loses no packets"
+    undone_text = "loses no packets"
     _net_kind = net.Lose.kind
 
-    def hurt_word(self, plan: Mapping[str, Any]) -> str:
+    def applied_text(self, plan: Mapping[str, Any]) -> str:
         """See `AimedRuleFault`."""
         return f"loses {plan['percent']:g} % of packets"
 

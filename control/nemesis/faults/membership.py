@@ -80,7 +80,7 @@ class Membership(FaultPackage):
     strike_order = 1
     mechanism = "membership change by the system's API"
     evidence = "the members afterwards"
-    cure_word = "making all nodes members"
+    undo_description = "making all nodes members"
     options_type = MembershipOptions
     choices = "modes"
     system_capability = ChangesMembers
@@ -148,7 +148,7 @@ class Membership(FaultPackage):
         During other faults the cluster may refuse. That is no error, but the fault has no effect.
         """
         if not planned.targets:
-            return Outcome(done={"cluster": "no node can be removed now"}, bit=False)
+            return Outcome(done={"cluster": "no node can be removed now"}, took_effect=False)
         match planned.plan.get("mode", REMOVE):
             case "shrink":
                 return self._remove_by_steps((node,) for node in planned.targets)
@@ -190,10 +190,10 @@ class Membership(FaultPackage):
             done |= outcome.done
             if REFUSED in outcome.observed:
                 observed[REFUSED] = outcome.observed[REFUSED]
-            if not outcome.bit:
+            if not outcome.took_effect:
                 break
             steps.append(outcome.observed["members"])
-        return Outcome(done=done, observed=observed, bit=bool(steps))
+        return Outcome(done=done, observed=observed, took_effect=bool(steps))
 
     def _removable_leader(self) -> Sequence[str]:
         """Return the current leader, unless the cluster cannot do without it."""
@@ -205,7 +205,7 @@ class Membership(FaultPackage):
         """Kill nodes, remove them, and only then delete their data."""
         killed, errors = each(nodes, self.kill)
         outcome = self._remove(tuple(killed))
-        if not outcome.bit:
+        if not outcome.took_effect:
             _, start_errors = each(killed, self.start)
             return Outcome(outcome.done, outcome.observed, False, errors | start_errors)
         if self._rejoining:
@@ -214,7 +214,7 @@ class Membership(FaultPackage):
         return Outcome(
             done=dict.fromkeys(emptied, "killed, removed and emptied"),
             observed=outcome.observed,
-            bit=True,
+            took_effect=True,
             errors=errors | more,
         )
 

@@ -31,8 +31,8 @@ class _MessageFault(AimedRuleFault):
     """Hits some of the messages that peers send to the targets."""
 
     options_type = MessageOptions
-    cure_word = "removing the rule"
-    healed_word = "receives as sent"
+    undo_description = "removing the rule"
+    undone_text = "receives as sent"
     _rule_type: ClassVar[type[net.Double | net.Shuffle]]
     _how: ClassVar[str]
     options: MessageOptions
@@ -52,7 +52,7 @@ class _MessageFault(AimedRuleFault):
         how = {"percent": rng.choice(options.percent), "within_ms": rng.choice(options.within_ms)}
         return super().plan(turn, seed) | how
 
-    def hurt_word(self, plan: Mapping[str, Any]) -> str:
+    def applied_text(self, plan: Mapping[str, Any]) -> str:
         """See `AimedRuleFault`."""
         percent, within_ms = plan["percent"], plan["within_ms"]
         return f"receives {percent:g} % of messages {self._how} up to {within_ms:g} ms later"

@@ -59,7 +59,7 @@ class Oom(AimedFault):
     """Before kills: their undo starts processes, which need memory."""
     mechanism = "a cgroup memory limit, and a process that uses up the free memory"
     evidence = "processes killed by the kernel"
-    cure_word = "removing the limit, starting the database"
+    undo_description = "removing the limit, starting the database"
     needs_process = True
     is_one_per_node = True
     options_type = OomOptions
@@ -98,7 +98,9 @@ class Oom(AimedFault):
         return Outcome(
             done={node: "memory not limited" for node in found},
             observed=observed,
-            bit=any(facts["oom_kills"] > 0 for facts in observed.values()) if observed else None,
+            took_effect=any(facts["oom_kills"] > 0 for facts in observed.values())
+            if observed
+            else None,
             errors=errors,
         )
 

@@ -57,7 +57,7 @@ class OwnFault(AimedFault):
     """After the network and processes: an undo may need the database."""
     mechanism = "its method apply"
     evidence = "the result of its evidence method"
-    cure_word = "its method undo"
+    undo_description = "its method undo"
     options_type = _OwnOptions
     fault: ClassVar[type[Fault]]
 
@@ -165,11 +165,11 @@ class OwnFault(AimedFault):
 
         done, errors = each(self._undone_nodes, revert)
         observed = {node: fact for node, fact in seen.items() if fact is not None}
-        bit = bool(observed) if targets else None
+        took_effect = bool(observed) if targets else None
         with self._targets_lock:
             self._targets = tuple(node for node in self._targets if node not in targets)
         self._applied.difference_update(targets)
-        return Outcome(dict.fromkeys(done, "undone"), observed, bit, blind | errors)
+        return Outcome(dict.fromkeys(done, "undone"), observed, took_effect, blind | errors)
 
     def _evidence(self, node: str) -> Any:
         if self.fault.evidence is Fault.evidence:

@@ -104,11 +104,11 @@ class Partition(WaitingFault, RuleFault):
     stop_f = "stop-partition"
     mechanism = "iptables DROP by source, chain LABRYS"
     evidence = "packets dropped"
-    cure_word = "flushing the chain"
+    undo_description = "flushing the chain"
     options_type = PartitionOptions
     choices = "shapes"
     leader_choices: ClassVar = {"shapes": frozenset(LEADER_SHAPES) | targets.OF_LEADER}
-    healed_word = "receives from all peers"
+    undone_text = "receives from all peers"
     _net_kind = net.Drop.kind
 
     def __init__(self, env: Environment, system: System, options: PartitionOptions) -> None:

@@ -39,9 +39,9 @@ class Pause(EventFault, ProcessFault):
     undo_order = 1
     mechanism = "SIGSTOP to the database"
     evidence = "state of the process"
-    cure_word = "SIGCONT"
-    hurt_state = State.STOPPED
-    hurt_word = "paused"
+    undo_description = "SIGCONT"
+    applied_state = State.STOPPED
+    applied_text = "paused"
     options_type = _PauseOptions
     _stalled: tuple[tuple[str, Callable[[], None]], ...] = ()
     """The node of each stalled thread, and what releases the thread."""
@@ -57,7 +57,7 @@ class Pause(EventFault, ProcessFault):
         if seen is None or watch is None or not planned.plan.get("thread"):
             return super().apply(planned)
         self._stalled += ((seen.node, watch.detain()),)
-        return Outcome(done={seen.node: "has one thread stalled"}, bit=True)
+        return Outcome(done={seen.node: "has one thread stalled"}, took_effect=True)
 
     def undo(self) -> Outcome:
         """Let the stalled thread and all processes continue."""

@@ -74,11 +74,11 @@ class Power(CrashFault):
     undo_order = 2
     mechanism = "SIGKILL, and a FUSE file system that drops unflushed writes"
     evidence = "process state, disk activity and the number of bytes lost"
-    cure_word = "starting the database"
+    undo_description = "starting the database"
     options_type = PowerOptions
     _mix = (TIME, FILE, ACK, UNFLUSHED)
-    hurt_state = State.DEAD
-    hurt_word = "lost power"
+    applied_state = State.DEAD
+    applied_text = "lost power"
     needs: ClassVar[frozenset[str]] = frozenset({layer.NEED})
     system_capability = KeepsData
     system: DataSystem
@@ -139,7 +139,7 @@ class Power(CrashFault):
             observed={
                 node: {**states, **lost.get(node, {})} for node, states in killed.observed.items()
             },
-            bit=killed.bit,
+            took_effect=killed.took_effect,
             errors={**killed.errors, **unreachable, **errors},
             losses=tuple(losses.values()),
         )

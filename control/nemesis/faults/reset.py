@@ -19,7 +19,7 @@ class Reset(NetFault, EventFault):
     stop_f = "reconnect"
     mechanism = "ss -K aborts TCP connections"
     evidence = "the connections that ss aborted"
-    cure_word = "nothing: peers reconnect"
+    undo_description = "nothing: peers reconnect"
     _net_kind = "reset"
     needs_undo = False
 
@@ -30,7 +30,7 @@ class Reset(NetFault, EventFault):
         return Outcome(
             done={node: f"lost {sum(by.values())} connections" for node, by in died.items()},
             observed=observed,
-            bit=bool(observed),
+            took_effect=bool(observed),
             errors=errors,
         )
 

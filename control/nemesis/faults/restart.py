@@ -84,7 +84,7 @@ class Restart(Kill):
         return Outcome(
             done={node: _in_words(facts) for node, facts in observed.items()},
             observed=observed,
-            bit=any(facts["before"] is not State.DEAD for facts in observed.values()),
+            took_effect=any(facts["before"] is not State.DEAD for facts in observed.values()),
             errors=errors,
         )
 

@@ -46,7 +46,7 @@ class RestartStorm(AimedFault):
     """Before kills: what they start must stay alive."""
     mechanism = "SIGKILL and a restart, many times"
     evidence = "kills of a running process"
-    cure_word = "starting the database"
+    undo_description = "starting the database"
     options_type = StormOptions
     _drawn_option = "up_ms"
     is_one_per_node = True
@@ -87,7 +87,7 @@ class RestartStorm(AimedFault):
         return Outcome(
             done=done,
             observed=observed,
-            bit=any(storm.kills > 1 for storm in storms.values()) if storms else None,
+            took_effect=any(storm.kills > 1 for storm in storms.values()) if storms else None,
             errors=errors,
         )
 

@@ -26,20 +26,20 @@ class Silence(AimedRuleFault):
     stop_f = "stay-silent"
     mechanism = "iptables DROP of one connection (chain LABRYS-SILENCE)"
     evidence = "the connection that was chosen"
-    cure_word = "nothing: the program has to connect again"
+    undo_description = "nothing: the program has to connect again"
     options_type = SilenceOptions
-    healed_word = "can open new connections"
+    undone_text = "can open new connections"
     is_one_per_node = False
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the targets, and the seed that chooses their connections."""
         return super().plan(turn, seed) | {"seed": f"{seed}/{turn}"}
 
-    def hurt_word(self, plan: Mapping[str, Any]) -> str:
+    def applied_text(self, plan: Mapping[str, Any]) -> str:
         """See `AimedRuleFault`."""
         return "has a silent connection, if it keeps any open"
 
-    def bites(self, facts: Mapping[str, Any]) -> bool:
+    def shows_effect(self, facts: Mapping[str, Any]) -> bool:
         """Whether there was a connection. It need not carry a packet before the fault ends."""
         return bool(facts["connections"])
 

@@ -45,7 +45,7 @@ class SlowCpu(AimedFault):
     """Late, for the same reason."""
     mechanism = "cgroup quota, or repeated SIGSTOP and SIGCONT"
     evidence = "how often the database had to wait for CPU"
-    cure_word = "removing the quota, stopping the helper"
+    undo_description = "removing the quota, stopping the helper"
     needs_process = True
     is_one_per_node = True
     options_type = SlowCpuOptions
@@ -81,7 +81,7 @@ class SlowCpu(AimedFault):
         return Outcome(
             done={node: "CPU not limited" for node in found},
             observed=observed,
-            bit=any(facts["stops"] > 0 for facts in observed.values()),
+            took_effect=any(facts["stops"] > 0 for facts in observed.values()),
             errors=errors,
         )
 

@@ -42,7 +42,7 @@ class Upgrade(AimedFault):
     strike_order = 1
     mechanism = "installing another version and restarting"
     evidence = "the version that the node reports, or its health check if it reports none"
-    cure_word = "reinstalling the original version"
+    undo_description = "reinstalling the original version"
     options_type = UpgradeOptions
     choices = "to"
     needs_process = True
@@ -112,8 +112,8 @@ class Upgrade(AimedFault):
                 done[node] = f"runs {word}" if problem is None else f"{word}: {problem}"
             if version is not None and (node in errors or problem is not None):
                 break  # as in a real upgrade; an undo has to reach all nodes
-        bit = any(
+        took_effect = any(
             seen["is_healthy"] if seen["after"] is None else seen["after"] != seen["before"]
             for seen in observed.values()
         )
-        return Outcome(done, observed, bit, errors)
+        return Outcome(done, observed, took_effect, errors)

@@ -103,7 +103,11 @@ class Gates(IptablesNet):
         if entry is not None:
             ledger, number = entry
             has_worked = any(facts["packets"] for facts in self._measured.values())
-            evidence = {"observed": self._measured, "bit": has_worked, "error": self.failure}
+            evidence = {
+                "observed": self._measured,
+                "took_effect": has_worked,
+                "error": self.failure,
+            }
             ledger.record(number, FaultStage.EVIDENCE, GATES, **cast(Any, evidence))
             ledger.record(number, FaultStage.UNDONE, GATES)
 

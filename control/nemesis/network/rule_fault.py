@@ -43,7 +43,7 @@ class NetFault(FaultPackage):
 class RuleFault(NetFault):
     """A fault that holds until its rules are cleared."""
 
-    healed_word: ClassVar[str]
+    undone_text: ClassVar[str]
     """What a node does after the undo."""
 
     def undo(self) -> Outcome:
@@ -53,13 +53,13 @@ class RuleFault(NetFault):
         )
         observed = {node: counters for node, counters in found.items() if counters}
         return Outcome(
-            done=dict.fromkeys(found, self.healed_word),
+            done=dict.fromkeys(found, self.undone_text),
             observed=observed,
-            bit=any(map(self.bites, observed.values())),
+            took_effect=any(map(self.shows_effect, observed.values())),
             errors=errors,
         )
 
-    def bites(self, facts: Mapping[str, Any]) -> bool:
+    def shows_effect(self, facts: Mapping[str, Any]) -> bool:
         """Whether the fault took effect on a node with these counters."""
         return bool(facts["packets"])
 
@@ -75,10 +75,10 @@ class AimedRuleFault(RuleFault, AimedFault):
         done, errors = self._each(
             planned.targets, lambda node: self._net.impair(node, self._rule(node, plan))
         )
-        return Outcome(done=dict.fromkeys(done, self.hurt_word(plan)), errors=errors)
+        return Outcome(done=dict.fromkeys(done, self.applied_text(plan)), errors=errors)
 
     @abstractmethod
-    def hurt_word(self, plan: Mapping[str, Any]) -> str:
+    def applied_text(self, plan: Mapping[str, Any]) -> str:
         """Return a short text about what a plan does to a node."""
 
     @abstractmethod

@@ -23,9 +23,9 @@ _POLL_S: Final = 0.01
 class ProcessFault(AimedFault):
     """Sends a signal to the database process of some nodes; the undo goes to all nodes."""
 
-    hurt_state: ClassVar[State]
+    applied_state: ClassVar[State]
     """The state of the process while the fault is in force."""
-    hurt_word: ClassVar[str]
+    applied_text: ClassVar[str]
     _moved: Collection[str] = ()
     """The targets of a move on real nodes. Its undo spares the others their scripts."""
 
@@ -49,18 +49,18 @@ class ProcessFault(AimedFault):
             self._moved = planned.targets
         found, errors = each(planned.targets, inject)
         effective = {
-            node: before is not self.hurt_state and after is self.hurt_state
+            node: before is not self.applied_state and after is self.applied_state
             for node, (before, after) in found.items()
         }
         return Outcome(
             done={
-                node: self.hurt_word if effective[node] else f"is {after}, was {before}"
+                node: self.applied_text if effective[node] else f"is {after}, was {before}"
                 for node, (before, after) in found.items()
             },
             observed={
                 node: {"before": before, "after": after} for node, (before, after) in found.items()
             },
-            bit=any(effective.values()),
+            took_effect=any(effective.values()),
             errors=errors,
         )
 
@@ -72,7 +72,7 @@ class ProcessFault(AimedFault):
             if not self.cure(node):
                 return KEPT_DOWN
             after = self.system.state(node)
-            if before is self.hurt_state:
+            if before is self.applied_state:
                 after = self._left(node)
             return f"is {after}, was {before}" if before is not after else f"is {after}"
 
@@ -84,7 +84,7 @@ class ProcessFault(AimedFault):
         """Wait until the signal took effect; return the last state."""
         if before is State.DEAD:
             return self.system.state(node)  # there was no process to signal
-        return poll_state(self.system, node, self.hurt_state, SETTLE_TIMEOUT_S, _POLL_S)
+        return poll_state(self.system, node, self.applied_state, SETTLE_TIMEOUT_S, _POLL_S)
 
     def _left(self, node: str) -> State:
         """Wait until the process has left the faulty state; ClusterError if it does not.
@@ -92,7 +92,7 @@ class ProcessFault(AimedFault):
         A node with damaged files may have ended again.
         """
         deadline = self.system.monotonic_s() + SETTLE_TIMEOUT_S
-        while (state := self.system.state(node)) is self.hurt_state:
+        while (state := self.system.state(node)) is self.applied_state:
             if node in self.system.damaged:
                 break
             if self.system.monotonic_s() >= deadline:

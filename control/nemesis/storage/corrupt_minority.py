@@ -38,7 +38,7 @@ _POLL_S: Final = 0.05
 class CorruptMinority(Corruption):
     """Damages files of a minority; what refuses to start stays down."""
 
-    cure_word = "restarting the database; damaged files are not repaired"
+    undo_description = "restarting the database; damaged files are not repaired"
     damages = (FLIP, TRUNCATE, RESTORE, *BLOCK_DAMAGES)
     system: DataSystem
 
@@ -84,7 +84,7 @@ class CorruptMinority(Corruption):
         return Outcome(
             done={n: "nothing to damage" if f is None else "damaged" for n, f in found.items()},
             observed=observed,
-            bit=bool(observed),
+            took_effect=bool(observed),
             errors=errors,
         )
 

@@ -46,8 +46,8 @@ class _Life:
             self.plan = ", ".join(filter(None, (self.plan, event_text(event.at))))
         if event.targets and not self.targets:
             self.targets = list(event.targets)
-        if event.bit is not None:
-            self.looked = event.bit or self.looked is True
+        if event.took_effect is not None:
+            self.looked = event.took_effect or self.looked is True
         if event.observed and event.stage is not FaultStage.PLANNED:
             observed = event.observed.items()
             self.evidence = "; ".join(f"{node}: {_evidence(what)}" for node, what in observed)
@@ -63,7 +63,7 @@ class _Life:
             planned=self.at.get(FaultStage.PLANNED),
             applied=self.at.get(FaultStage.APPLIED),
             undone=self.at.get(FaultStage.UNDONE),
-            bit=self.looked,
+            took_effect=self.looked,
             evidence=self.evidence,
             error="; ".join(self.errors) or None,
         )

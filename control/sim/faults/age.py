@@ -48,4 +48,6 @@ class SimAge(Age):
         words = f"{facts['skipped_s'] / 3600:.3g} hours passed"
         if facts["was_cut_short"]:
             words += "; more would have cost too much, because the program's timers need many steps"
-        return Outcome(dict.fromkeys(env.nodes, words), {"clocks": facts}, bit=bool(facts["hops"]))
+        return Outcome(
+            dict.fromkeys(env.nodes, words), {"clocks": facts}, took_effect=bool(facts["hops"])
+        )

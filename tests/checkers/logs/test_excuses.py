@@ -26,7 +26,7 @@ def fault(kind, facts, lengths=None, at_s=10, **plan):
     return [
         FaultEvent(at_s, FaultStage.PLANNED, begin, kind, ("n1",), plan),
         FaultEvent(at_s, FaultStage.APPLIED, begin, kind, log_lines=lengths),
-        FaultEvent(at_s, FaultStage.EVIDENCE, end, kind, observed={"n1": facts}, bit=True),
+        FaultEvent(at_s, FaultStage.EVIDENCE, end, kind, observed={"n1": facts}, took_effect=True),
         FaultEvent(at_s, FaultStage.UNDONE, end, kind),
     ]
 
@@ -35,7 +35,7 @@ def unconfirmed(kind, node="n1", **plan):
     return [
         FaultEvent(1, FaultStage.PLANNED, 10 * S, kind, (node,), plan),
         FaultEvent(1, FaultStage.FAILED, 10 * S, kind, error=LOST),
-        FaultEvent(1, FaultStage.EVIDENCE, 12 * S, kind, bit=False),
+        FaultEvent(1, FaultStage.EVIDENCE, 12 * S, kind, took_effect=False),
         FaultEvent(1, FaultStage.UNDONE, 12 * S, kind),
     ]
 

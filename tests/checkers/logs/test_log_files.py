@@ -20,7 +20,9 @@ def judged(lines, checker=None, output=(), faults=()):
 
 def disk_errors(node, **facts):
     observed = {node: {"failed": 1, **facts}}
-    return [FaultEvent(1, FaultStage.UNDONE, 0, "disk", (node,), observed=observed, bit=True)]
+    return [
+        FaultEvent(1, FaultStage.UNDONE, 0, "disk", (node,), observed=observed, took_effect=True)
+    ]
 
 
 def test_a_finding_names_the_file_and_not_a_line_of_the_output():

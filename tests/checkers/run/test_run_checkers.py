@@ -300,7 +300,7 @@ def test_crash_on_a_disk_that_failed_convicts_nobody_who_may_crash_there(line):
 
     def check(node, **rules):
         planned = fault(FaultStage.PLANNED, targets=(node,))
-        events = [planned, fault(FaultStage.EVIDENCE, bit=True)]
+        events = [planned, fault(FaultStage.EVIDENCE, took_effect=True)]
         evidence = Evidence(logs={"n1": [line]}, faults=events)
         return LogPatterns(**rules).check(History([]), evidence)
 
@@ -317,9 +317,9 @@ def test_flood_of_panics_is_counted_but_not_all_told() -> None:
 
 
 def fault(
-    kind: str, id: int, stage: FaultStage, *, bit: bool | None = None, time: int = 0
+    kind: str, id: int, stage: FaultStage, *, took_effect: bool | None = None, time: int = 0
 ) -> FaultEvent:
-    return FaultEvent(id, stage, time, kind, bit=bit)
+    return FaultEvent(id, stage, time, kind, took_effect=took_effect)
 
 
 def coverage(planned: tuple[str, ...], *events: FaultEvent) -> CheckResult:
@@ -330,10 +330,10 @@ def test_every_planned_fault_that_bit_is_valid() -> None:
     result = coverage(
         ("partition", "kill"),
         fault("partition", 1, FaultStage.APPLIED),
-        fault("partition", 1, FaultStage.EVIDENCE, bit=True),
-        fault("partition", 1, FaultStage.EVIDENCE, bit=True),
-        fault("partition", 2, FaultStage.EVIDENCE, bit=False),
-        fault("kill", 3, FaultStage.EVIDENCE, bit=True),
+        fault("partition", 1, FaultStage.EVIDENCE, took_effect=True),
+        fault("partition", 1, FaultStage.EVIDENCE, took_effect=True),
+        fault("partition", 2, FaultStage.EVIDENCE, took_effect=False),
+        fault("kill", 3, FaultStage.EVIDENCE, took_effect=True),
     )
     assert result.verdict is Verdict.VALID
     assert result.summary == "took effect: partition once, kill once"
@@ -347,11 +347,11 @@ def test_every_planned_fault_that_bit_is_valid() -> None:
         (
             (
                 fault("kill", 1, FaultStage.APPLIED),
-                fault("kill", 1, FaultStage.EVIDENCE, bit=False),
+                fault("kill", 1, FaultStage.EVIDENCE, took_effect=False),
             ),
             "applied once, without an observable effect",
         ),
-        ((fault("kill", 1, FaultStage.EVIDENCE, bit=None),), "planned, but never applied"),
+        ((fault("kill", 1, FaultStage.EVIDENCE, took_effect=None),), "planned, but never applied"),
         ((fault("kill", 1, FaultStage.FAILED),), "could not be applied (1 attempts)"),
         (
             (FaultEvent(1, FaultStage.FAILED, 0, "kill", error="n1: no such process"),),
@@ -360,7 +360,7 @@ def test_every_planned_fault_that_bit_is_valid() -> None:
     ],
 )
 def test_planned_fault_without_effect_is_vacuous(events: tuple[FaultEvent, ...], why: str) -> None:
-    bitten = fault("pause", 9, FaultStage.EVIDENCE, bit=True)
+    bitten = fault("pause", 9, FaultStage.EVIDENCE, took_effect=True)
     result = coverage(("pause", "kill"), bitten, *events)
     assert result.verdict is Verdict.UNKNOWN
     assert result.summary == "inconclusive: kill never took effect"
@@ -373,7 +373,7 @@ def test_refused_change_is_told_with_the_reason_of_the_store() -> None:
     assert result.verdict is Verdict.UNKNOWN
     assert result.findings[0].message == "membership: the store refused it: no spare"
     assert result.hint == "remove the cause of the refusal, or leave out membership"
-    later = fault("membership", 2, FaultStage.EVIDENCE, bit=True)
+    later = fault("membership", 2, FaultStage.EVIDENCE, took_effect=True)
     assert coverage(("membership",), refused, later).verdict is Verdict.VALID
 
 

@@ -22,12 +22,12 @@ HISTORY = History(
 )
 
 
-def fault(start: int, end: int | None, bit: bool = True, **plan: Any) -> list[FaultEvent]:
+def fault(start: int, end: int | None, took_effect: bool = True, **plan: Any) -> list[FaultEvent]:
     kind = plan.pop("kind", "disk" if "mode" in plan else "partition" if plan else "kill")
     said = {"id": start, "kind": kind, "targets": ("n1", "n2")}
     events = [
         FaultEvent(stage=FaultStage.APPLIED, time=start * S, plan=plan, **said),
-        FaultEvent(stage=FaultStage.EVIDENCE, time=start * S, bit=bit, **said),
+        FaultEvent(stage=FaultStage.EVIDENCE, time=start * S, took_effect=took_effect, **said),
     ]
     if end is not None:
         events.append(FaultEvent(stage=FaultStage.UNDONE, time=end * S, **said))
@@ -60,7 +60,7 @@ CUT = {"grudge": {"n1": ["n2"], "n2": ["n1"]}}
             "partition n1 | n2 at 15.000 s.",
         ),
         (fault(40, 50), "No fault was active."),
-        (fault(5, 20, bit=False), "Active faults: kill n1,n2 (no effect seen)."),
+        (fault(5, 20, took_effect=False), "Active faults: kill n1,n2 (no effect seen)."),
         (
             fault(5, 40, kind="clock") + fault(13, 14) + fault(15, 16, kind="power"),
             "The most harmful fault in that time: power failure on n1,n2 at 15.000 s. "

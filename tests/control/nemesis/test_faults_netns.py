@@ -68,7 +68,7 @@ for shape in SHAPES:
         "new connections as planned": fresh == both_ways,
         "clients get through": clients,
         "holders that saw drops": sorted(n for n, o in undone.observed.items() if o["packets"]),
-        "bit": undone.bit,
+        "bit": undone.took_effect,
         "errors": applied.errors | undone.errors,
         "stalled bytes came after the heal": late == everything - established,
         "healed": mesh.datagrams(everything) == everything == mesh.connects(everything),
@@ -109,7 +109,7 @@ def test_cut_in_a_silent_network_is_no_evidence(tmp_path: Path) -> None:
 cut = Partition(env, system, PartitionOptions())
 cut.set_up()
 cut.apply(cut.settle(cut.plan(0, "seed")))
-say(json.dumps(cut.undo().bit))
+say(json.dumps(cut.undo().took_effect))
 """
     assert inside(tmp_path, code) == [False]
 

@@ -32,7 +32,9 @@ def write_three(path: Path) -> tuple[FaultEvent, ...]:
             ledger.record(
                 fault, FaultStage.PLANNED, "kill", targets=["n1"], plan={"targets": "one"}
             ),
-            ledger.record(fault, FaultStage.EVIDENCE, "kill", observed={"n1": "dead"}, bit=True),
+            ledger.record(
+                fault, FaultStage.EVIDENCE, "kill", observed={"n1": "dead"}, took_effect=True
+            ),
             ledger.record(fault, FaultStage.UNDONE, "kill"),
         )
 
@@ -47,7 +49,7 @@ def test_first_release_can_read_the_ledger(path: Path) -> None:
     # Its event had the same fields and refused any other.
     release_0 = msgspec.defstruct(
         "FaultEvent",
-        [(name, Any, None) for name in FaultEvent.__struct_fields__],
+        [(name, Any, None) for name in FaultEvent.__struct_encode_fields__],
         forbid_unknown_fields=True,
     )
     written = write_three(path)

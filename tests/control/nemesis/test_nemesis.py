@@ -187,7 +187,7 @@ def test_ledger_tells_the_whole_story_of_a_fault(rig: Rig) -> None:
     assert {event.id for event in rig.events} == {1}
     assert {event.kind for event in rig.events} == {"kill"}
     evidence = rig.events[2]
-    assert evidence.bit is True
+    assert evidence.took_effect is True
     assert evidence.targets == ("n2",)
 
 

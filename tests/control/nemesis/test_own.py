@@ -86,13 +86,13 @@ def test_it_is_applied_to_targets_undone_everywhere_and_seen(file: Path, tmp_pat
     planned = package.settle(package.plan(0, "seed"))
     assert package.apply(planned).done == {"n2": "applied", "n4": "applied"}
     outcome = package.undo()
-    assert (outcome.bit, outcome.observed) == (True, {"n2": True, "n4": True})
+    assert (outcome.took_effect, outcome.observed) == (True, {"n2": True, "n4": True})
     assert {*outcome.done} == {*FIVE}
     package.apply(planned)
     env.run("n2", f"rm {env.home('n2')}/cleared")
     env.run("n4", f"rm {env.home('n4')}/cleared")
-    assert package.undo().bit is False
-    assert package.undo().bit is None, "there was no fault"
+    assert package.undo().took_effect is False
+    assert package.undo().took_effect is None, "there was no fault"
 
 
 def test_what_its_methods_raise_is_told_by_node_and_the_others_are_still_undone() -> None:

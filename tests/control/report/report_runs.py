@@ -185,11 +185,18 @@ def _faults(end_ns: int) -> list[FaultEvent]:
     for number, (kind, targets, plan, observed) in enumerate(plans, 1):
         start = end_ns * (2 * number - 1) // 8
         stop = start + end_ns // 6
-        bit = observed.get("n2") != {"packets": 0}
+        took_effect = observed.get("n2") != {"packets": 0}
         events += [
             FaultEvent(number, FaultStage.PLANNED, start, kind, targets, plan=plan),
             FaultEvent(number, FaultStage.APPLIED, start + 3 * MS, kind, targets),
-            FaultEvent(number, FaultStage.EVIDENCE, stop - MS, kind, observed=observed, bit=bit),
+            FaultEvent(
+                number,
+                FaultStage.EVIDENCE,
+                stop - MS,
+                kind,
+                observed=observed,
+                took_effect=took_effect,
+            ),
             FaultEvent(number, FaultStage.UNDONE, stop, kind, targets),
         ]
     return sorted(events, key=lambda event: event.time)

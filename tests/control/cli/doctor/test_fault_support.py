@@ -64,7 +64,7 @@ def test_every_fault_is_tried_and_told_with_what_it_takes(
     for package in PACKAGES.values():
         assert package.mechanism
         assert package.evidence
-        assert package.cure_word
+        assert package.undo_description
 
 
 @pytest.mark.integration(needs="compiler")

@@ -47,7 +47,7 @@ for how in (
     other_s = wall_ahead_s("n2")
     undone = fault.undo()
     say(json.dumps([
-        how["mode"], applied.bit, applied.done, applied.errors | undone.errors,
+        how["mode"], applied.took_effect, applied.done, applied.errors | undone.errors,
         applied.observed["n1"], ahead_s, 0 <= other_s < 50, 0 <= wall_ahead_s("n1") < 50,
         sorted({*undone.done.values()}),
     ]))
@@ -71,7 +71,7 @@ say(json.dumps([list(undone.errors), wall_ahead_s("n1") >= 0, wall_ahead_s("n3")
 
 # A database that is not there is hurt by nobody.
 system.kill("n1")
-say(json.dumps([fault.apply(plan(mode="jump", jump_ms=1000.0)).bit]))
+say(json.dumps([fault.apply(plan(mode="jump", jump_ms=1000.0)).took_effect]))
 for _ in range(2):
     fault.tear_down()
 say(json.dumps([env.run(node, f"ls {env.home(node)} | grep clock").out for node in env.nodes]))

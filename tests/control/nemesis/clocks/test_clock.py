@@ -155,7 +155,7 @@ def test_undo_goes_to_all_nodes_even_if_one_does_not_answer() -> None:
     outcome = clock(env).undo()
     assert set(outcome.errors) == {"n4"}
     assert outcome.done == dict.fromkeys({*FIVE} - {"n4"}, "clock was never changed")
-    assert outcome.bit is None
+    assert outcome.took_effect is None
 
 
 def _seen(*, processes: int = 1, **found: Any) -> dict[str, Any]:

@@ -55,7 +55,7 @@ def test_a_refused_change_keeps_its_reason(mode: str, monkeypatch: pytest.Monkey
     monkeypatch.setattr(system, "change_members", Mock(side_effect=ClusterError("no spare")))
     fault = made(system, modes=(mode,))
     outcome = fault.apply(fault.settle(fault.plan(0, "seed")))
-    assert (outcome.bit, outcome.observed["refused"]) == (False, "no spare")
+    assert (outcome.took_effect, outcome.observed["refused"]) == (False, "no spare")
 
 
 def test_the_cluster_shrinks_step_by_step_and_grows_again() -> None:
@@ -63,7 +63,7 @@ def test_the_cluster_shrinks_step_by_step_and_grows_again() -> None:
     fault = made(system, modes=("shrink",))
     planned = fault.settle(fault.plan(0, "seed"))
     assert planned.targets == tuple(planned.plan["order"][:2]), "3 of 5 stay"
-    assert fault.apply(planned).bit is True
+    assert fault.apply(planned).took_effect is True
     assert [len(voters) for voters in system.history] == [4, 3]
     assert fault.undo().errors == {}
     assert [len(voters) for voters in system.history] == [4, 3, 4, 5]
@@ -74,7 +74,7 @@ def test_whoever_leads_is_removed_and_whoever_leads_then() -> None:
     system = Elections()
     fault = made(system, modes=("leader",), times=9)
     outcome = fault.apply(fault.settle(fault.plan(0, "seed")))
-    assert outcome.bit is True
+    assert outcome.took_effect is True
     assert [" ".join(voters) for voters in system.history] == ["n2 n3 n4 n5", "n3 n4 n5"]
     assert outcome.done["cluster"] == "no more leaders can be removed now"
     fault.undo()
@@ -88,7 +88,7 @@ def test_a_dead_node_is_removed_before_it_is_emptied_and_a_new_one_joins() -> No
     (node,) = planned.targets
     outcome = fault.apply(planned)
     assert outcome.done == {node: "killed, removed and emptied"}
-    assert outcome.bit is True
+    assert outcome.took_effect is True
     assert system.states[node] is State.DEAD
     assert system.newcomers == {node}
     assert node not in system.voters
@@ -102,7 +102,7 @@ def test_a_node_that_cannot_be_removed_is_not_emptied() -> None:
     system.refusing = {("change", "n3")}
     fault = made(system, modes=("replace",))
     outcome = fault.apply(fault.settle(fault.plan(0, "seed")))
-    assert outcome.bit is False
+    assert outcome.took_effect is False
     assert system.newcomers == set()
     assert {*system.states.values()} == {State.RUNNING}
 
@@ -115,7 +115,7 @@ def test_nobody_is_removed_whom_the_living_cannot_spare(mode: str) -> None:
     fault = made(system, modes=(mode,))
     planned = fault.settle(fault.plan(0, "seed"))
     assert planned.targets == ()
-    assert fault.apply(planned).bit is False
+    assert fault.apply(planned).took_effect is False
     assert system.voters == FIVE
 
 
@@ -137,7 +137,7 @@ def test_the_leader_is_removed_and_comes_back() -> None:
     planned = fault.settle(fault.plan(0, "seed"))
     assert planned.targets == ("n3",)
     outcome = fault.apply(planned)
-    assert outcome.bit is True
+    assert outcome.took_effect is True
     assert outcome.observed == {"members": ("n1", "n2", "n4", "n5")}
     assert fault.undo().errors == {}
     assert system.voters == FIVE
@@ -147,7 +147,7 @@ def test_a_cluster_that_refuses_was_not_hurt_and_nothing_went_wrong() -> None:
     system = FakeSystem()
     system.refusing = {("change", "n3")}
     outcome = package(system).apply(Planned(("n1",), {"nodes": ["n1"]}))
-    assert outcome.bit is False
+    assert outcome.took_effect is False
     assert outcome.errors == {}
     assert outcome.done["n1"].startswith("not removed: ")
 

@@ -53,7 +53,7 @@ def test_targets_change_one_by_one_and_return() -> None:
     package = upgrade(system, to=["2"], targets=["majority"])
     planned = package.settle(package.plan(0, "seed"))
     outcome = package.apply(planned)
-    assert outcome.bit is True
+    assert outcome.took_effect is True
     assert len(system.other_versions) == 2, "the others run as before"
     assert outcome.observed[planned.targets[0]] == {"before": "1", "after": "2", "is_healthy": True}
     assert {*package.undo().done.values()} == {"runs 1"}

@@ -155,8 +155,8 @@ class Scenarios:
             "said": [word for word in words if word in new],
             "counted": sorted(name for name in ("failed", "short", "held") if facts[name]),
             "others observed": undone.observed,
-            "bit": undone.bit,
-            "bit again": again.bit,
+            "bit": undone.took_effect,
+            "bit again": again.took_effect,
             "errors": {**applied.errors, **undone.errors, **again.errors},
         }
 
@@ -220,7 +220,7 @@ echo x >unflushed
             "left": names,
             "lost names": applied.observed[self.node]["lost_names"],
             "lost bytes": applied.observed[self.node]["lost_bytes"] > 0,
-            "bit": applied.bit,
+            "bit": applied.took_effect,
             "goes on": goes_on,
             "errors": {**applied.errors, **undone.errors},
         }
@@ -239,7 +239,7 @@ echo x >unflushed
         script = f"tr -d '\\0' <{shlex.quote(self.system.data_dir(self.node))}/map"
         left = check(self.node, "reading", self.env.run(self.node, script))
         power.undo()
-        return {"errors": applied.errors, "bit": applied.bit, "left": left}
+        return {"errors": applied.errors, "bit": applied.took_effect, "left": left}
 
     def without_power_after_synchronous_writes(self) -> dict[str, Any]:
         """A write with O_DSYNC or RWF_DSYNC makes only its own page durable."""

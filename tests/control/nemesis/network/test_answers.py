@@ -46,7 +46,7 @@ answers = [ask(b"client"), ask(b"peer", "n2")]
 undone = fault.undo()
 answers.append(ask(b"later"))
 fault.tear_down()
-say(json.dumps([answers, received, undone.bit, applied.errors | undone.errors]))
+say(json.dumps([answers, received, undone.took_effect, applied.errors | undone.errors]))
 """
 
 

@@ -50,7 +50,7 @@ def test_undo_goes_to_all_nodes_even_if_one_does_not_answer() -> None:
         outcome = fault.undo()
         assert set(outcome.errors) == {"n4"}
         assert set(outcome.done) == {*FIVE} - {"n4"}
-        assert outcome.bit is False
+        assert outcome.took_effect is False
 
 
 def test_links_flap_by_the_jump_to_a_chain_that_is_cut_at_first() -> None:
@@ -170,9 +170,9 @@ undone = fault.undo()
 healed = [ms for _, ms in sent("n2", "n1")]
 say(json.dumps([
     applied.done, len(slow), min(slow) >= 200, sorted(fast)[len(fast) // 2] < 100,
-    sorted(healed)[10] < 100, undone.bit, undone.observed["n1"]["packets"] >= 20,
+    sorted(healed)[10] < 100, undone.took_effect, undone.observed["n1"]["packets"] >= 20,
     undone.observed["n1"]["mean_ms"] >= 200, list(undone.observed), applied.errors | undone.errors,
-    fault.undo().bit,
+    fault.undo().took_effect,
 ]))
 """
         assert inside(tmp_path, code) == [
@@ -253,7 +253,8 @@ for fault in others:
     fault.apply(Planned(("n1",), plan(20) | {"kbit_s": 64}))
 cut.apply(Planned(("n1",), {"grudge": {"n1": ["n2"]}}))
 came = len(sent("n2", "n1"))
-say(json.dumps([came, cut.undo().observed["n1"]["packets"], *(f.undo().bit for f in others)]))
+say(json.dumps([came, cut.undo().observed["n1"]["packets"],
+    *(f.undo().took_effect for f in others)]))
 say(json.dumps(len(sent("n2", "n1"))))
 """
         assert inside(tmp_path, code) == [[0, 20, True, True], 20]
@@ -271,10 +272,10 @@ for kbit_s in (64, 1):
     took_s = time.monotonic() - began
     fast = [len(sent(*link)) for link in (("n1", "n2"), ("n3", "n2"), ("controller", "n1"))]
     undone = fault.undo()
-    say(json.dumps([applied.done, slow, took_s, fast, undone.bit, undone.observed,
+    say(json.dumps([applied.done, slow, took_s, fast, undone.took_effect, undone.observed,
                     applied.errors | undone.errors]))
 healed = [ms for _, ms in sent("n2", "n1", count=60, gap_s=0)]
-say(json.dumps([len(healed), fault.undo().bit]))
+say(json.dumps([len(healed), fault.undo().took_effect]))
 """
         narrow, narrowest, healed = inside(tmp_path, code)
         done, came, took_s, fast, bit, observed, errors = narrow
@@ -313,8 +314,8 @@ others = [len(sent(*link)) for link in (("n1", "n2"), ("n3", "n2"), ("controller
 undone = fault.undo()
 jumps = env.run("n1", "iptables -S INPUT").out.count("-j LABRYS-FLAP")
 say(json.dumps([applied.errors | undone.errors, 0 < came < tried, len(cuts) >= 4, others,
-                undone.bit, undone.observed["n1"]["packets"] == tried - came, jumps,
-                len(sent("n2", "n1")), fault.undo().bit]))
+                undone.took_effect, undone.observed["n1"]["packets"] == tried - came, jumps,
+                len(sent("n2", "n1")), fault.undo().took_effect]))
 """
         assert inside(tmp_path, code) == [[{}, True, True, [20, 20, 20], True, True, 1, 20, False]]
 
@@ -337,7 +338,8 @@ fault.apply(Planned(("n1",), {"percent": 30.0}))
 came = len(sent("n2", "n1", count=1000, gap_s=0.0005))
 others = len(sent("n1", "n2")), len(sent("controller", "n1"))
 undone = fault.undo()
-say(json.dumps([came, others, undone.observed["n1"]["from"]["n2"] == 1000 - came, undone.bit,
+say(json.dumps([came, others, undone.observed["n1"]["from"]["n2"] == 1000 - came,
+    undone.took_effect,
                 len(sent("n2", "n1"))]))
 """
         ((came, others, is_told, bit, healed),) = inside(tmp_path, code)
@@ -370,11 +372,11 @@ def is_alive(ends):
 
 fault = Reset(env, system, AimedOptions())
 fault.set_up()
-silent = fault.apply(Planned(("n1",), {})).bit
+silent = fault.apply(Planned(("n1",), {})).took_effect
 peers, client = [connected("n2"), connected("n3")], connected(None)
 outcome = fault.apply(Planned(("n1",), {}))
 say(json.dumps([
-    silent, outcome.bit, outcome.observed, outcome.errors, list(map(is_alive, peers)),
+    silent, outcome.took_effect, outcome.observed, outcome.errors, list(map(is_alive, peers)),
     is_alive(client), is_alive(connected("n2")),
 ]))
 """
@@ -393,7 +395,7 @@ def test_leadership_goes_to_somebody_else_and_is_seen_to() -> None:
         (successor,) = planned.targets
         assert successor != leader
         assert system.leading == (successor,)
-        assert (outcome.bit, outcome.observed) == (
+        assert (outcome.took_effect, outcome.observed) == (
             True,
             {successor: {"before": leader, "after": successor}},
         )
@@ -408,11 +410,11 @@ def test_leader_that_does_not_hand_over_was_not_hurt_and_nothing_went_wrong() ->
     planned = fault.settle(fault.plan(0, "seed"))
     system.refusing = {("transfer", planned.targets[0])}
     outcome = fault.apply(planned)
-    assert (outcome.bit, outcome.errors) == (False, {})
+    assert (outcome.took_effect, outcome.errors) == (False, {})
     assert outcome.done[planned.targets[0]].startswith("did not become leader: ")
     assert outcome.done[planned.targets[0]].endswith(outcome.observed["refused"])
     system.leading = ()
-    assert fault.apply(fault.settle(fault.plan(0, "seed"))).bit is False
+    assert fault.apply(fault.settle(fault.plan(0, "seed"))).took_effect is False
 
 
 def test_leadership_goes_to_a_member_that_is_up_and_whole_if_there_is_one() -> None:

@@ -163,7 +163,7 @@ def test_environment_with_a_net_of_its_own_has_the_fault_without_a_script(kind):
     fault.tear_down()
 
     assert applied.errors == undone.errors == {}
-    assert applied.bit or undone.bit
+    assert applied.took_effect or undone.took_effect
     assert {call.args[1].kind for call in net.impair.mock_calls} == {kind} - {"reset"}
     net.prepare.assert_called_once_with(kind)
     net.close.assert_called_once_with(kind)

@@ -40,7 +40,7 @@ def test_each_node_drops_the_peers_of_its_grudge_by_source_address() -> None:
         f"-A LABRYS -s 10.213.0.{i} -j DROP" for i in (1, 3, 4, 5)
     ]
     assert outcome.done["n1"] == "drops packets from n2"
-    assert outcome.bit is None, "nobody can know yet"
+    assert outcome.took_effect is None, "nobody can know yet"
 
 
 def test_chain_is_replaced_as_a_whole_and_only_that_chain() -> None:
@@ -82,7 +82,7 @@ def test_dropped_packets_are_evidence() -> None:
     )
     outcome = partition(env).undo()
     assert outcome.observed == {"n1": {"packets": 12, "from": {"n2": 12, "n3": 0}}}
-    assert outcome.bit is True
+    assert outcome.took_effect is True
 
 
 def test_rules_that_dropped_nothing_are_no_evidence() -> None:
@@ -90,7 +90,7 @@ def test_rules_that_dropped_nothing_are_no_evidence() -> None:
     env.answers["n1"] = Output(0, "-A LABRYS -s 10.213.0.2/32 -c 0 0 -j DROP\n", "")
     outcome = partition(env).undo()
     assert outcome.observed == {"n1": {"packets": 0, "from": {"n2": 0}}}
-    assert outcome.bit is False
+    assert outcome.took_effect is False
 
 
 def test_failure_on_one_node_does_not_stop_the_others() -> None:

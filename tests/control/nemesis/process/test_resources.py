@@ -76,12 +76,12 @@ def test_storm_goes_on_by_itself_and_ends_with_its_undo() -> None:
     storm = RestartStorm(FakeEnvironment(), system, StormOptions())
     outcome = storm.apply(Planned(("n1", "n2"), {"up_ms": 1, "seed": "x"}))
     assert outcome.done == dict.fromkeys(("n1", "n2"), "is killed every 1 ms")
-    assert outcome.bit is None, "it has only begun"
+    assert outcome.took_effect is None, "it has only begun"
     for node in ("n1", "n2"):
         eventually(lambda node=node: system.calls.count(("kill", node)) > 2, "three kills")
     undone = storm.undo()
     kills = system.nodes_of("kill")
-    assert undone.bit is True
+    assert undone.took_effect is True
     assert undone.errors == {}
     assert {node: facts["kills"] for node, facts in undone.observed.items()} == {
         node: kills.count(node) for node in ("n1", "n2")
@@ -102,14 +102,14 @@ def test_storm_that_is_refused_goes_on_and_its_undo_reaches_the_others() -> None
     assert undone.observed["n1"]["refused"] > 2
     assert set(undone.done) == {*FIVE} - {"n1"}
     again = storm.undo()
-    assert (again.bit, again.observed) == (None, {}), "one that was told has been told"
+    assert (again.took_effect, again.observed) == (None, {}), "one that was told has been told"
 
 
 def test_storm_of_a_rig_that_died_is_undone_by_a_start_of_all() -> None:
     system = FakeSystem()
     system.states["n4"] = State.DEAD
     undone = RestartStorm(FakeEnvironment(), system, StormOptions()).undo()
-    assert (undone.done["n4"], undone.bit) == ("is running", None)
+    assert (undone.done["n4"], undone.took_effect) == ("is running", None)
 
 
 def test_tear_down_kills_nobody_any_more_and_starts_nobody() -> None:
@@ -134,8 +134,12 @@ def test_share_of_the_cpu_is_limited_where_the_environment_can() -> None:
     undone = slow.undo()
     assert env.limits["n2"] == [None, 0.2, None]
     assert env.limits["n3"] == [None, None]
-    assert (undone.bit, undone.observed, set(undone.errors)) == (True, {"n2": {"stops": 1}}, {"n5"})
-    assert slow.undo().bit is False
+    assert (undone.took_effect, undone.observed, set(undone.errors)) == (
+        True,
+        {"n2": {"stops": 1}},
+        {"n5"},
+    )
+    assert slow.undo().took_effect is False
 
 
 def test_memory_is_limited_and_the_dead_are_started() -> None:
@@ -150,10 +154,10 @@ def test_memory_is_limited_and_the_dead_are_started() -> None:
     undone = oom.undo()
     assert env.limits["n2"] == [None, 4 << 20, None]
     assert env.limits["n3"] == [None, None]
-    assert (undone.bit, undone.observed) == (True, {"n2": {"oom_kills": 1}})
+    assert (undone.took_effect, undone.observed) == (True, {"n2": {"oom_kills": 1}})
     assert set(undone.errors) == {"n5"}
     assert system.states["n2"] is State.RUNNING
-    assert oom.undo().bit is None
+    assert oom.undo().took_effect is None
 
 
 @pytest.mark.parametrize("has_disk", [False, True])
@@ -225,7 +229,7 @@ def test_freeze_hits_its_targets_and_thaw_goes_to_all_nodes() -> None:
     freeze = Freeze(env, FakeSystem(), AimedOptions())
     outcome = freeze.apply(Planned(("n2", "n4"), {}))
     assert env.frozen == {"n2", "n4"}
-    assert (outcome.bit, outcome.observed["n2"]) == (True, {"processes": 3})
+    assert (outcome.took_effect, outcome.observed["n2"]) == (True, {"processes": 3})
     env.broken.add("n1")
     undone = freeze.undo()
     assert env.frozen == set()
@@ -378,8 +382,8 @@ facts = undone.observed["n1"]
 before = ticks("n1")
 await_fact(lambda: ticks("n1") > before + 20, "CPU time after the undo")
 say(json.dumps([applied.done, applied.errors | undone.errors, while_stopped,
-                undone.bit, facts["stops"] > 1, facts["used_share"] > 0,
-                list(undone.observed), states, fault.undo().bit]))
+                undone.took_effect, facts["stops"] > 1, facts["used_share"] > 0,
+                list(undone.observed), states, fault.undo().took_effect]))
 """
         done = {"n1": "limited to 0.1 of a core"}
         up = ["running"] * 3
@@ -412,7 +416,7 @@ resumed = pause.undo()
 before = ticks("n1")
 await_fact(lambda: ticks("n1") > before + 5, "CPU time after the undo of the pause")
 slow.undo()
-say(json.dumps([sorted(states), paused.bit, first, second, third, resumed.errors,
+say(json.dumps([sorted(states), paused.took_effect, first, second, third, resumed.errors,
                 system.state("n1")]))
 """
         assert inside(tmp_path, code) == [
@@ -464,7 +468,7 @@ await_fact(lambda: len(pids()) > 5, "six processes")
 undone = fault.undo()
 last = [pid(node) for node in env.nodes]
 time.sleep(0.1)
-say(json.dumps([undone.bit, undone.errors, undone.observed["n1"]["kills"] >= 5,
+say(json.dumps([undone.took_effect, undone.errors, undone.observed["n1"]["kills"] >= 5,
                 [a == b for a, b in zip(first, last)], [pid(node) for node in env.nodes] == last,
                 [system.state(node) for node in env.nodes]]))
 """

@@ -95,7 +95,7 @@ def test_flipped_bits_are_refused_and_the_node_is_replaced(env: LoopbackEnvironm
     system = Files(env)
     package = fault(system, damages=("flip",), targets=(("n2",),), files=("log",), bits=(3,))
     _, outcome = strike(package)
-    assert outcome.bit is True
+    assert outcome.took_effect is True
     assert outcome.done == {"n2": "refuses to start"}
     seen = outcome.observed["n2"]
     assert seen["said"] == "the log is damaged"
@@ -122,7 +122,7 @@ def test_a_node_that_cannot_be_removed_keeps_its_log(env: LoopbackEnvironment) -
     system.refusing = {("change", "n3")}
     package = fault(system, damages=("truncate",), targets=(("n2",),), files=("log",))
     _, outcome = strike(package)
-    assert outcome.bit is False
+    assert outcome.took_effect is False
     assert system.log("n2").read_bytes() == SOUND
     assert system.states["n2"] is State.RUNNING
 
@@ -134,7 +134,7 @@ def test_a_log_is_left_alone_while_somebody_may_not_know_of_the_removal(
     system.pause("n4")
     package = fault(system, damages=("truncate",), targets=(("n2",),), files=("log",))
     _, outcome = strike(package)
-    assert outcome.bit is False
+    assert outcome.took_effect is False
     assert outcome.done == {"n2": "killed, not damaged: n4 may not know of the removal yet"}
     assert system.log("n2").read_bytes() == SOUND
     system.resume("n4")
@@ -160,7 +160,7 @@ def test_where_there_is_no_such_file_another_is_damaged(env: LoopbackEnvironment
     assert outcome.observed["n2"]["file"].endswith("/log")
     package = fault(system, damages=("truncate",), targets=(("n4",),), files=("snapshot",))
     _, outcome = strike(package)
-    assert outcome.bit is False, "a log is not cut in the place of a snapshot"
+    assert outcome.took_effect is False, "a log is not cut in the place of a snapshot"
     assert system.log("n4").read_bytes() == SOUND
 
 
@@ -256,7 +256,7 @@ def test_nobody_is_hurt_while_nobody_can_tell_how_many_may_be(env: LoopbackEnvir
     planned, outcome = strike(package)
     assert planned.targets == ()
     assert planned.plan["note"] == "n2 left out: the cluster cannot lose a node now"
-    assert outcome.bit is False
+    assert outcome.took_effect is False
 
 
 def test_another_rig_mends_what_a_dead_one_left_and_says_which_node_it_cannot(

@@ -78,7 +78,7 @@ def test_flipped_bit_is_in_a_file_that_the_test_wrote_and_its_node_stays_down(
 def test_old_file_is_the_one_that_was_there_when_the_test_began(system: Database) -> None:
     outcome = strike(fault(system, damages=("restore-old",), targets=(("n2",),)))
     assert (system.data("n2") / "wal/1.log").read_bytes() == OLD
-    assert outcome.bit is True
+    assert outcome.took_effect is True
     assert outcome.observed["n2"]["is_noticeable"] is False
     assert system.state("n2") is State.RUNNING
 
@@ -101,7 +101,7 @@ def test_a_file_without_a_whole_block_is_not_damaged(system):
     outcome = strike(
         fault(system, damages=("stale-block",), targets=(("n2",),), block_bytes=(600,))
     )
-    assert (outcome.bit, outcome.done) == (False, {"n2": "nothing to damage"})
+    assert (outcome.took_effect, outcome.done) == (False, {"n2": "nothing to damage"})
 
 
 def test_only_files_of_the_given_names_are_damaged(system: Database) -> None:
@@ -109,7 +109,7 @@ def test_only_files_of_the_given_names_are_damaged(system: Database) -> None:
     assert strike(package).observed["n2"]["file"].endswith("/data/format")
     package = fault(system, damages=("truncate",), targets=(("n3",),), files=("*.none",))
     outcome = strike(package)
-    assert (outcome.bit, outcome.done) == (False, {"n3": "nothing to damage"})
+    assert (outcome.took_effect, outcome.done) == (False, {"n3": "nothing to damage"})
     assert system.damaged == {"n2"}
 
 

@@ -45,7 +45,7 @@ def strike(package):
     # and as in a run there are other turns.
     for _ in range(10):
         outcome = package.apply(package.settle(package.plan(0, "seed")))
-        if outcome.bit:
+        if outcome.took_effect:
             break
         print("not hurt:", outcome, file=sys.stderr)
     return outcome
@@ -86,11 +86,12 @@ for node in env.nodes:
 for file in ("log", "meta"):
     package = corrupt(damages=("flip",), targets=(("n2",),), files=(file,), bits=(1,))
     outcome = strike(package)
-    say(json.dumps([outcome.bit, outcome.done, outcome.observed["n2"], str(system.state("n2"))]))
+    say(json.dumps([outcome.took_effect, outcome.done, outcome.observed["n2"],
+        str(system.state("n2"))]))
     say(json.dumps(healed(package)))
 package = corrupt(damages=("flip",), targets=(("n2",),), files=("snapshot",), bits=(1,))
 outcome = strike(package)
-say(json.dumps([outcome.bit, outcome.observed["n2"]]))
+say(json.dumps([outcome.took_effect, outcome.observed["n2"]]))
 say(json.dumps(healed(package)))
 """
     lines = inside(tmp_path, code)
@@ -111,7 +112,7 @@ def test_a_log_without_its_end_is_read_outside_the_cluster_only(tmp_path: Path) 
     code = """
 package = corrupt(damages=("truncate",), targets=(("n2",),), files=("log",), cut_percent=(20,))
 outcome = strike(package)
-say(json.dumps([outcome.bit, outcome.done, outcome.observed["n2"], system.members()]))
+say(json.dumps([outcome.took_effect, outcome.done, outcome.observed["n2"], system.members()]))
 write_all()
 say(json.dumps(healed(package)))
 say(json.dumps(package.undo().done))
@@ -129,7 +130,8 @@ def test_a_node_that_lost_its_data_comes_back_whole_by_another_rig(tmp_path: Pat
     code = """
 outcome = strike(corrupt(damages=("lose-data",), targets=("leader",)))
 (lost,) = outcome.done
-say(json.dumps([outcome.bit, outcome.observed[lost]["lost_bytes"] > 0, str(system.state(lost))]))
+say(json.dumps([outcome.took_effect, outcome.observed[lost]["lost_bytes"] > 0,
+    str(system.state(lost))]))
 say(json.dumps(any(Path(env.home(lost), "data").iterdir())))
 class Broken(type(env)):
     def run(self, node, script, *, timeout_s=10.0):
@@ -154,7 +156,7 @@ for mode in ("shrink", "leader", "replace"):
     outcome = strike(package)
     members = system.members()
     state = {str(system.state(node)) for node in outcome.done if node in env.nodes}
-    say(json.dumps([outcome.bit, len(members), sorted(state)]))
+    say(json.dumps([outcome.took_effect, len(members), sorted(state)]))
     say(json.dumps(healed(package)))
 """
     assert inside(tmp_path, code) == [

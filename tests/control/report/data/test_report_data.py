@@ -165,14 +165,14 @@ def test_a_fault_is_one_row_from_plan_to_undo(tmp_path: Path) -> None:
         FaultEvent(4, FaultStage.PLANNED, 1 * MS, "kill", ("n3",), plan={"target": "leader"}),
         FaultEvent(4, FaultStage.APPLIED, 2 * MS, "kill", ("n3",)),
         FaultEvent(5, FaultStage.PLANNED, 3 * MS, "pause", ("n1",)),
-        FaultEvent(4, FaultStage.EVIDENCE, 4 * MS, "kill", observed=observed, bit=True),
+        FaultEvent(4, FaultStage.EVIDENCE, 4 * MS, "kill", observed=observed, took_effect=True),
         FaultEvent(4, FaultStage.UNDONE, 9 * MS, "kill", ("n3",)),
     )
     kill, pause = report_data(run_of([], tmp_path, faults=events)).faults
     assert (kill.planned, kill.applied, kill.undone) == (1000, 2000, 9000)
-    assert (kill.plan, kill.bit) == ("leader", True)
+    assert (kill.plan, kill.took_effect) == ("leader", True)
     assert kill.evidence == "n3: dead; n1: packets 3, from (n2 2, n3 1)"
-    assert (pause.applied, pause.undone, pause.bit) == (None, None, None)
+    assert (pause.applied, pause.undone, pause.took_effect) == (None, None, None)
 
 
 @pytest.mark.parametrize(

@@ -133,7 +133,7 @@ def test_a_power_failure_waits_for_a_flush_that_it_can_tear(native: bool, tmp_pa
     outcome = played(msgspec.structs.replace(spec, rate=300), tmp_path)
     assert outcome.results.verdict == "valid"
     assert events_of(outcome)[0]["place"].startswith("before flush state.new across sectors")
-    (evidence,) = [each for each in read_ledger(outcome.run.ledger) if each.bit]
+    (evidence,) = [each for each in read_ledger(outcome.run.ledger) if each.took_effect]
     assert evidence.observed["n1"]["torn_files"] == 1
 
 

@@ -21,7 +21,7 @@ def passed(rig: Rig, node: str, seconds: float) -> tuple[float, float]:
 
 def hurt(rig: Rig, node: str, **plan: Any) -> Outcome:
     done = rig.fault(node, **plan)
-    assert done.bit, done
+    assert done.took_effect, done
     assert not done.errors
     return done
 
@@ -93,7 +93,7 @@ def test_a_clock_of_a_dead_process_is_not_seen_to_bite() -> None:
     with running(**CLOCK) as rig:
         rig.system.kill("n1")
         done = rig.fault("n1", mode="jump", jump_ms=1000.0)
-        assert not done.bit
+        assert not done.took_effect
         # A process that is started there finds the time as it is.
         rig.begin()
         assert rig.machine("n1").clock.wall_ahead_ns() == SECOND_NS

@@ -213,10 +213,10 @@ def test_flapping_links_are_seen_to_bite_and_heal() -> None:
     with running(faults=["flap"]) as cluster:
         leader = cluster.leader()
         done = cluster.fault(leader, flap_ms=300.0, seed="s")
-        assert done.bit is None
+        assert done.took_effect is None
         cluster.world.sleep(4)
         undone = cluster.package.undo()
-        assert undone.bit
+        assert undone.took_effect
         assert undone.observed[leader]["cuts"] >= 3
         assert undone.observed[leader]["packets"] > 0
         assert cluster.package.undo().observed == {}
@@ -230,7 +230,7 @@ def test_a_slow_line_is_seen_to_bite_and_heals() -> None:
         for _ in range(10):
             cluster.put(cluster.leader(), "k", "x" * 2000)
         undone = cluster.package.undo()
-        assert undone.bit
+        assert undone.took_effect
         assert undone.done[follower] == "receives at full speed"
         assert undone.observed[follower]["kbit_s"] == pytest.approx(64, rel=0.01)
         cluster.begin()

@@ -17,7 +17,7 @@ def test_a_frozen_machine_stands_still_and_nothing_can_be_done_in_it() -> None:
     with running(faults=["freeze"]) as rig:
         leader = rig.leader()
         done = rig.fault(leader)
-        assert (done.bit, done.observed) == (True, {leader: {"processes": 1}})
+        assert (done.took_effect, done.observed) == (True, {leader: {"processes": 1}})
         with pytest.raises(requests.ReadTimeout):
             rig.put(leader, "k", 1)
         lines = len(rig.machine(leader).log)
@@ -76,7 +76,7 @@ def test_turns_of_a_slow_node_take_time_one_after_the_other(share: float) -> Non
         gaps = {after - before for before, after in itertools.pairwise(seen)}
         assert gaps == {round(TURN_NS / share)}
         undone = rig.package.undo()
-        assert undone.bit
+        assert undone.took_effect
         assert undone.observed["n1"]["stops"] >= 4
         assert rig.machine("n1").cpu is None
 
@@ -91,7 +91,7 @@ def test_a_slow_node_starts_slowly_and_a_cluster_of_them_serves_on() -> None:
         assert rig.system.status("n3") is None
         rig.begin()
         assert rig.get("n3", "k") == 1
-        assert rig.package.undo().bit
+        assert rig.package.undo().took_effect
 
 
 def test_the_kernel_kills_a_process_for_which_there_is_no_memory() -> None:
@@ -101,7 +101,7 @@ def test_the_kernel_kills_a_process_for_which_there_is_no_memory() -> None:
         assert done.done == {"n1": "limited to 16 MiB more memory; the database is dead"}
         assert rig.world.now_ns - begun_ns >= 16 * MS_NS
         undone = rig.package.undo()
-        assert undone.bit
+        assert undone.took_effect
         assert undone.observed["n1"] == {"hog_mib": 16, "oom_kills": 1}
         assert rig.package.undo().observed == {}
         rig.begin()
@@ -119,7 +119,7 @@ def test_nobody_is_killed_when_the_limit_is_lifted_in_time_or_the_node_is_dead()
         assert rig.fault("n1", room_mib=4.0).done == {
             "n1": "limited to 4 MiB more memory; the database is dead"
         }
-        assert not rig.package.undo().bit
+        assert not rig.package.undo().took_effect
 
 
 def test_a_storm_kills_again_and_again_until_it_is_over() -> None:
@@ -129,7 +129,7 @@ def test_a_storm_kills_again_and_again_until_it_is_over() -> None:
         rig.fault(follower, up_ms=400.0, seed="s")
         rig.world.sleep(4)
         undone = rig.package.undo()
-        assert undone.bit
+        assert undone.took_effect
         kills = undone.observed[follower]["kills"]
         assert 6 <= kills <= 20
         # Some die before they have come up.

@@ -96,7 +96,7 @@ def test_one_failed_write_is_followed_by_a_kill_that_shows_the_loss(native, tmp_
     outcome = played(spec_of(faults, "ignores-errors", **sizes), tmp_path)
     assert outcome.results.verdict == "invalid"
     ledger = [*read_ledger(outcome.run.ledger)]
-    repair = next(event for event in ledger if event.kind == "disk" and event.bit)
+    repair = next(event for event in ledger if event.kind == "disk" and event.took_effect)
     assert repair.observed["store"]["failed"] == 1
     following = next(event for event in ledger if event.id == repair.id + 1)
     assert (following.kind, following.targets) == ("kill", ("store",))

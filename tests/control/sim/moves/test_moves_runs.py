@@ -163,7 +163,9 @@ def test_moves_continue_after_a_fault_that_leaves_a_node_unable_to_vote(kind, tm
     outcome = played(spec_of(listed, faults=faults), tmp_path)
     assert len(moves_in(outcome.run)) == len(listed)
     assert outcome.results.verdict == "valid"
-    assert any(event.kind == kind and event.bit for event in read_ledger(outcome.run.ledger))
+    assert any(
+        event.kind == kind and event.took_effect for event in read_ledger(outcome.run.ledger)
+    )
 
 
 def test_no_majority_has_to_serve_after_a_node_was_replaced(tmp_path):
@@ -195,7 +197,7 @@ def test_a_majority_that_stalls_is_healed_and_the_moves_go_on(tmp_path, monkeypa
 def test_a_move_can_flip_bits(tmp_path):
     faults = {"corrupt": {"damages": ["flip"], "files": ["log"]}}
     outcome = played(spec_of([{"writes": 5}, {"also": "corrupt"}], faults=faults), tmp_path)
-    assert any(event.bit for event in read_ledger(outcome.run.ledger))
+    assert any(event.took_effect for event in read_ledger(outcome.run.ledger))
 
 
 def test_a_regression_test_that_could_not_play_all_moves_is_unknown(tmp_path):

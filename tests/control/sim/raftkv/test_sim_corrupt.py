@@ -42,7 +42,7 @@ def test_a_node_whose_file_lost_a_bit_says_so_and_is_replaced(file: str) -> None
     with running(**CORRUPT) as rig:
         node = filled(rig)
         done = rig.fault(node, **FLIP, file=file)
-        assert done.bit
+        assert done.took_effect
         facts = done.observed[node]
         (change,) = facts["changes"]
         assert change["before"] ^ change["after"] == 1 << 5
