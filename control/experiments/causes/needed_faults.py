@@ -104,7 +104,9 @@ def prove_cause(
                 cause = search.find(is_variant=is_variant)
             if not cause.sentence():
                 raise NoCause("the run failed without any fault")
-            _amend(run, results, failure, cause.needs, masked(cause.sentence()), cause.label())
+            results = _amend(
+                run, results, failure, cause.needs, masked(cause.sentence()), cause.label()
+            )
         return sentences_of(results)[name]
     except (NoCause, LabrysError) as error:
         why_not(masked(str(error)))
@@ -210,7 +212,7 @@ def _amend(
     needs: Needs | None,
     sentence: str,
     label: str,
-) -> None:
+) -> Results:
     """Replace the list of faults in the headline of a failure, in the results and the report."""
     finding = failures_of(results)[failure]
     proof = {"needs": msgspec.to_builtins(needs), "needs_in_words": sentence}
@@ -218,7 +220,9 @@ def _amend(
         proof[LABEL] = label
     what = finding.headline.removesuffix(finding.data.get("faults", "")).rstrip()
     explained = reworded(finding, headline=f"{what} {sentence}", **proof)
-    run.write_results(results.with_findings(lambda one: explained if one == finding else one))
+    results = results.with_findings(lambda one: explained if one == finding else one)
+    run.write_results(results)
     if run.report.exists():
         with suppress(Exception):  # an error in the report never changes a verdict
             write_report(run.path)
+    return results
