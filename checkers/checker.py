@@ -42,7 +42,7 @@ class Evidence(msgspec.Struct, frozen=True):
     """What a run left behind besides its history. All is optional: a bare history file has none."""
 
     faults: Sequence[FaultEvent] = ()
-    """The ledger, in order."""
+    """The lines of `faults.jsonl`, in order, with their fields as attributes."""
     planned_faults: tuple[str, ...] = ()
     """The fault kinds that the spec asked for: each must be seen to bite."""
     logs: Mapping[str, Sequence[str]] = {}
@@ -67,7 +67,7 @@ class Evidence(msgspec.Struct, frozen=True):
 
 
 class Checker(Protocol):
-    """Judges a history. Pure: no I/O, no clock, no randomness."""
+    """Judges a run. It does no I/O and uses no clock or randomness; see docs/checkers.md."""
 
     @property
     def name(self) -> str:

@@ -5,7 +5,8 @@ from typing import Any, ClassVar
 
 from labrys.control.environments.base import Environment
 from labrys.control.nemesis.aimed import AimedFault, AimedOptions
-from labrys.control.nemesis.events.events import CALL, EventOptions
+from labrys.control.nemesis.events.event_options import EventOptions
+from labrys.control.nemesis.events.events import CALL
 from labrys.control.nemesis.events.waiting import WaitingFault
 from labrys.control.systems.base import System
 

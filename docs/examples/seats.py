@@ -1,7 +1,6 @@
 """A service that sells seats, each of them once, and keeps them in the store."""
 
-from labrys.workloads.client import DefiniteError, IndefiniteError
-from labrys.workloads.store import KeyValue
+from labrys.system import DefiniteError, IndefiniteError, KeyValue
 
 FREE = "free"
 ATTEMPTS = 3

@@ -4,7 +4,7 @@ import msgspec
 import pytest
 from seats import FREE, CarefulSeats, Seats
 
-from labrys.checkers.op import OpType
+from labrys.checkers import OpType
 
 
 class SeatsClient:

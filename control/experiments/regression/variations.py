@@ -24,7 +24,7 @@ from labrys.control.experiments.causes.strikes import Strike
 from labrys.control.experiments.causes.swaps import swaps_of
 from labrys.control.experiments.listed import with_clients
 from labrys.control.experiments.regression.survivable import fair_options, survivable_kinds
-from labrys.control.nemesis.events import events
+from labrys.control.nemesis.events import event_options, events
 from labrys.control.nemesis.nemesis import packages_for
 from labrys.control.nemesis.timing import pivots
 from labrys.control.nemesis.timing.moves import checks, moves
@@ -299,7 +299,7 @@ def _options(spec: Spec, kind: str, turn: int) -> _Fields:
         return options | {"at": [events.MAINTENANCE], "within_writes": writes}
     if turn % 2:
         return options  # the default is a mix of all events
-    sees_files = not events.obstacle(events.FILE, Scenario.of(spec).backend)
+    sees_files = not event_options.obstacle(events.FILE, Scenario.of(spec).backend)
     more = _OF_CRASHES if kind in ("kill", "power") and sees_files else [events.REQUEST]
     return options | {"at": _distinct([*at, *more]), "optional": True}
 

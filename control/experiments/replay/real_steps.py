@@ -30,7 +30,7 @@ from labrys.control.experiments.listed import (
 from labrys.control.experiments.replay.real_moves import without_faults
 from labrys.control.experiments.times import operations_of
 from labrys.control.nemesis.disks.places import CAN_TEAR, without_numbers
-from labrys.control.nemesis.events import events
+from labrys.control.nemesis.events import event_options, events
 from labrys.control.nemesis.events.background import BACKGROUND
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.timing.planned_fault import PlannedFault
@@ -83,9 +83,9 @@ class RealSteps:
         """Raise UsageError if the system cannot run there."""
         self._listed, self._env = with_listed_steps(run), env
         self._scenario = Scenario.of(in_environment(replace(self._listed, fault_plan=[]), env))
-        self._sees_files = issubclass(self._scenario.system, KeepsData) and not events.obstacle(
-            events.FILE, self._scenario.backend
-        )
+        self._sees_files = issubclass(
+            self._scenario.system, KeepsData
+        ) and not event_options.obstacle(events.FILE, self._scenario.backend)
         ops = [*run.read_history().ops]
         marks = {op.value: op.index for op in ops if op.process == NEMESIS and op.f == PHASE}
         if MAIN in marks:

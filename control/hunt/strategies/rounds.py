@@ -12,7 +12,7 @@ from labrys.control.hunt.strategies import moves, steady
 from labrys.control.hunt.strategies.draw import WORKLOAD_OPTIONS, Choices, Draw, Fields
 from labrys.control.hunt.strategies.subject import NODES, Has, Subject
 from labrys.control.nemesis.disks import volume
-from labrys.control.nemesis.events import events
+from labrys.control.nemesis.events import event_options, events
 from labrys.control.nemesis.package import deal
 from labrys.control.nemesis.timing import pivots
 from labrys.control.scenario.timing import NOT_WITH_MOVES
@@ -206,7 +206,7 @@ def _with_visible_events(seed: Draw, options: Mapping[str, Any]) -> dict[str, An
     visible = [
         event
         for event in options.get("at", ())
-        if not events.obstacle(event, backend) and (has_disk or event not in events.OF_FILES)
+        if not event_options.obstacle(event, backend) and (has_disk or event not in events.OF_FILES)
     ]
     others = {name: value for name, value in options.items() if name not in ("at", "within_s")}
     return {**options, "at": visible, "optional": True} if visible else others

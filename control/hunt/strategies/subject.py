@@ -8,7 +8,7 @@ from typing import Any, Final
 from labrys.checkers.promises.promise import Kind
 from labrys.control.base.node_names import NO_ROLE
 from labrys.control.environments.backends import AUTO, SIM, backend_for, backend_of
-from labrys.control.nemesis.events import events
+from labrys.control.nemesis.events import event_options, events
 from labrys.control.nemesis.faults.answers import Answers
 from labrys.control.nemesis.faults.own import OwnFault
 from labrys.control.nemesis.faults.silence import Silence
@@ -108,7 +108,9 @@ class Subject:
         sizes = spec.roles or {NO_ROLE: self.nodes}
         replicated = {role for role, size in sizes.items() if size >= pivots.NODES_MIN}
         with_data = {*self.roles_with_data}
-        is_watched = not (events.obstacle(events.MAINTENANCE, backend) or system._speaks_lines)
+        is_watched = not (
+            event_options.obstacle(events.MAINTENANCE, backend) or system._speaks_lines
+        )
         shows_steps = replicated & with_data or (replicated and not backend.runs_programs)
         if system._speaks_lines:
             answers_quickly = self.scenario.workload.model not in _GOSSIPED

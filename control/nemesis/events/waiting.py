@@ -7,7 +7,7 @@ from typing import Any, ClassVar, Final, Protocol, runtime_checkable
 from labrys.checkers.op import Op
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.events import events
+from labrys.control.nemesis.events import event_options, events
 from labrys.control.nemesis.events.events import ACK, LOG, REQUEST, TIME
 from labrys.control.nemesis.events.watches import (
     AckWatch,
@@ -41,7 +41,7 @@ class WaitingFault(FaultPackage):
 
     def __init__(self, env: Environment, system: System, options: Options) -> None:
         super().__init__(env, system, options)
-        self.event_options = events.options_among(options)
+        self.event_options = event_options.options_among(options)
         self._asked = events.asked({"at": self.event_options.at})
         self.watches = env.watches(system) if isinstance(env, SeesEvents) else self._real_watches()
         self._waiting: Watch | None = None
@@ -65,7 +65,7 @@ class WaitingFault(FaultPackage):
     def _draw_event(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the fields of a plan for its event, if it has one."""
         has_mix = {*self._mix} <= {TIME, *self.watches}
-        return events.draw(self.event_options, self._mix if has_mix else (TIME,), turn, seed)
+        return event_options.draw(self.event_options, self._mix if has_mix else (TIME,), turn, seed)
 
     @contextmanager
     def at_event(self, planned: Planned) -> Iterator[dict[str, Any]]:

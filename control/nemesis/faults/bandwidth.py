@@ -9,7 +9,7 @@ from typing import Any
 
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.at_event import EventFault
-from labrys.control.nemesis.events.events import EventOptions
+from labrys.control.nemesis.events.event_options import EventOptions
 from labrys.control.nemesis.network import net
 from labrys.control.nemesis.network.rule_fault import AimedRuleFault
 

@@ -24,7 +24,7 @@ from labrys.control.errors import ClusterError, MachineError, UsageError
 from labrys.control.nemesis import shim
 from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.clocks import clock_page, clock_vdso
-from labrys.control.nemesis.events.events import EventOptions
+from labrys.control.nemesis.events.event_options import EventOptions
 from labrys.control.nemesis.package import Outcome, Planned, deal, each
 
 _TRY_NS: Final = -1_000_000_000

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.at_event import EventFault
-from labrys.control.nemesis.events.events import EventOptions
+from labrys.control.nemesis.events.event_options import EventOptions
 from labrys.control.nemesis.network import net
 from labrys.control.nemesis.network.rule_fault import AimedRuleFault
 from labrys.control.nemesis.targets import nodes as targets

@@ -17,7 +17,8 @@ from labrys.control.errors import UsageError
 from labrys.control.nemesis.at_event import EventFault
 from labrys.control.nemesis.disks import fuse, layer
 from labrys.control.nemesis.disks.layer import Layer
-from labrys.control.nemesis.events.events import FILE, MAINTENANCE, EventOptions
+from labrys.control.nemesis.events.event_options import EventOptions
+from labrys.control.nemesis.events.events import FILE, MAINTENANCE
 from labrys.control.nemesis.events.polling import poll_state
 from labrys.control.nemesis.package import KEPT_DOWN, Outcome, Planned, deal, each
 from labrys.control.systems.base import DataSystem, KeepsData

@@ -5,7 +5,8 @@ from typing import ClassVar
 
 from labrys.control.environments.base import on_nodes
 from labrys.control.environments.process import State
-from labrys.control.nemesis.events.events import ACK, FILE, STALL, TIME, EventOptions
+from labrys.control.nemesis.events.event_options import EventOptions
+from labrys.control.nemesis.events.events import ACK, FILE, STALL, TIME
 from labrys.control.nemesis.process.crash import CrashFault
 
 

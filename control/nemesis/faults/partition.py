@@ -10,7 +10,7 @@ from labrys.control.base.choices import check_choice
 from labrys.control.base.node_names import by_role, role_of
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.events import events
+from labrys.control.nemesis.events import event_options
 from labrys.control.nemesis.events.waiting import WaitingFault
 from labrys.control.nemesis.network import grudge as grudges
 from labrys.control.nemesis.network import net, sides
@@ -83,7 +83,7 @@ class PartitionOptions(Options, frozen=True, forbid_unknown_fields=True, kw_only
     def check(self, nodes: Sequence[str] | None) -> None:
         """Raise UsageError for a shape that does not exist."""
         super().check(nodes)
-        events.options_among(self).check(None)
+        event_options.options_among(self).check(None)
         if not self.shapes:
             raise UsageError(f"shapes: give at least one of {', '.join(SHAPES)}")
         for word in self.shapes:

@@ -7,7 +7,8 @@ from labrys.control.environments.base import on_nodes
 from labrys.control.environments.process import State
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.at_event import EventFault
-from labrys.control.nemesis.events.events import OF_ONE_THREAD, EventOptions
+from labrys.control.nemesis.events.event_options import EventOptions
+from labrys.control.nemesis.events.events import OF_ONE_THREAD
 from labrys.control.nemesis.package import Outcome, Planned
 from labrys.control.nemesis.process.processes import ProcessFault
 

@@ -21,7 +21,8 @@ from labrys.control.errors import UsageError
 from labrys.control.nemesis.disks import layer, volume
 from labrys.control.nemesis.disks import losses as _losses
 from labrys.control.nemesis.disks.layer import Layer
-from labrys.control.nemesis.events.events import ACK, FILE, TIME, UNFLUSHED, EventOptions
+from labrys.control.nemesis.events.event_options import EventOptions
+from labrys.control.nemesis.events.events import ACK, FILE, TIME, UNFLUSHED
 from labrys.control.nemesis.package import Outcome, Planned, each
 from labrys.control.nemesis.process.crash import CrashFault
 from labrys.control.systems.base import DataSystem, KeepsData

@@ -8,7 +8,8 @@ from labrys.checkers.logs.marks import KILLED
 from labrys.control.base.node_names import role_of
 from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import supervisor_of
-from labrys.control.nemesis.events.events import REQUEST, TIME, EventOptions
+from labrys.control.nemesis.events.event_options import EventOptions
+from labrys.control.nemesis.events.events import REQUEST, TIME
 from labrys.control.nemesis.events.polling import poll_health
 from labrys.control.nemesis.faults.kill import Kill
 from labrys.control.nemesis.package import KEPT_DOWN, Outcome, Planned, deal, each

@@ -14,7 +14,7 @@ from labrys.checkers.op import NEMESIS, Op
 from labrys.checkers.support.fault_effects import COMMAND
 from labrys.control.base.choices import check_choice
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.events import events
+from labrys.control.nemesis.events import event_options, events
 from labrys.control.nemesis.events.background import BACKGROUND
 from labrys.control.nemesis.events.waiting import WaitingFault
 from labrys.control.nemesis.faults.age import UNTIL_TIMER
@@ -71,7 +71,9 @@ def check_plan(faults: Sequence[PlannedFault], time_limit_s: float) -> None:
                 f"with `during: {events.FIRST_START}`"
             )
         try:
-            msgspec.convert(events.options_in(_of_event(fault)), events.EventOptions).check(None)
+            msgspec.convert(events.options_in(_of_event(fault)), event_options.EventOptions).check(
+                None
+            )
         except (UsageError, msgspec.ValidationError) as error:
             raise UsageError(f"{where}: plan: {error}") from error
 

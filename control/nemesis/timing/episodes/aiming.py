@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from labrys.checkers.fault_kinds import fault_kind
 from labrys.control.base.node_names import by_role, role_of
-from labrys.control.nemesis.events import events
+from labrys.control.nemesis.events import event_options, events
 from labrys.control.nemesis.events.waiting import WaitingFault
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.targets import nodes as targets
@@ -156,7 +156,11 @@ class Aiming:
     def _at_event(self, package: FaultPackage, plan: Plan, event: str, within_s: float) -> Plan:
         kind, plan = package.kind, events.without_event(plan)
         seed = f"{self._seed}/{kind}"
-        if not (fields := events.draw(events.EventOptions(), [event], self._turns[kind], seed)):
+        if not (
+            fields := event_options.draw(
+                event_options.EventOptions(), [event], self._turns[kind], seed
+            )
+        ):
             return plan
         fields["within_s"] = round(min(within_s, events.WITHIN_MAX_S), 3)
         if kind == "pause" and event in events.OF_ONE_THREAD and self._rng.random() < _ONE_THREAD:
