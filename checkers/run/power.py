@@ -23,8 +23,7 @@ def power_hint(faults: Sequence[FaultEvent]) -> str | None:
     if never_flushed:
         hints.append(
             f"power failures discarded {_on(never_flushed, 'file')} that the database never "
-            "flushed with fsync; if it calls sync or syncfs instead, the power fault cannot "
-            "detect those flushes"
+            "flushed; if it calls sync or syncfs, see the limits in `labrys docs faults`"
         )
     return "; ".join(hints) or None
 

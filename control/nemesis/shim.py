@@ -47,7 +47,7 @@ def build_vdso() -> bytes:
 
 
 def build_gate() -> bytes:
-    """Return the program that holds back a database until its disk is in place."""
+    """Return the program that starts a database on a faulty disk."""
     return _kept(Path(__file__).with_name("gate.c"), "-Os", "-static")
 
 

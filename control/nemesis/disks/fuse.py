@@ -45,7 +45,7 @@ import sys
 import time
 from typing import Any, NamedTuple
 
-from labrys.control.nemesis.disks import wire
+from labrys.control.nemesis.disks import syncs, wire
 from labrys.control.nemesis.disks.filesystem import FileSystem
 from labrys.control.nemesis.disks.gate_link import GateLink
 from labrys.control.nemesis.disks.installed import copy_of
@@ -138,7 +138,12 @@ class Server:
         self._stopped: tuple[int, str] | None = None
         """The request before which the disk has stopped for a fault, and its place."""
         self._gate, self._is_at_gate = GateLink(), False
+        self._is_sync_due = False
         self._let_write_back()
+
+    def note_sync(self) -> None:
+        """Flush everything before the next request is handled. Any thread may call this."""
+        self._is_sync_due = True
 
     def serve(self) -> None:
         """Answer the kernel until the file system is unmounted."""
@@ -157,6 +162,10 @@ class Server:
                 if error.errno == errno.ENODEV:
                     return
                 raise
+            if self._is_sync_due:
+                self._is_sync_due = False
+                if not self._lies():
+                    self._volume.sync_all()
             _, opcode, unique, number, uid, gid, pid, _, _ = unpack(buffer)
             request = Request(opcode, unique, number, uid, gid, view[header_size:size])
             is_faulty = self._is_cut or self._condition is not None
@@ -537,7 +546,9 @@ def main(argv: list[str]) -> None:
     device = mount(directory)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
     try:
-        Server(device, token, volume).serve()
+        server = Server(device, token, volume)
+        syncs.watch(server.note_sync)
+        server.serve()
     finally:
         unmount(directory)
 

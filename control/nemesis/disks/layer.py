@@ -25,6 +25,7 @@ from labrys.control.nemesis.disks import (
     losses,
     places,
     room,
+    syncs,
     volume,
     wire,
 )
@@ -192,13 +193,13 @@ def _without_token(answer: dict[str, Any]) -> dict[str, Any]:
     return {name: fact for name, fact in answer.items() if name != "token"}
 
 
+_MODULES: Final = (
+    *(gate_link, losses, places, room, journal, volume),
+    *(wire, filesystem, fuse, syncs, installed),
+)
 _SOURCES: Final = (
     Path(volume.__file__).with_name("__init__.py"),
-    Path(gate_link.__file__),
-    *(
-        Path(str(module.__file__))
-        for module in (losses, places, room, journal, volume, wire, filesystem, fuse, installed)
-    ),
+    *(Path(str(module.__file__)) for module in _MODULES),
 )
 
 

@@ -7,6 +7,7 @@ reset to what survives. The undo starts the database on that.
 """
 
 import random
+import shlex
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
@@ -14,10 +15,12 @@ import msgspec
 
 from labrys.checkers.run.facts.losses import FileLoss, PowerLoss
 from labrys.control.base.choices import check_choice
+from labrys.control.environments.backends import backend_of
 from labrys.control.environments.base import Environment, on_nodes
-from labrys.control.environments.process import State
+from labrys.control.environments.process import GATE, State
 from labrys.control.environments.supervisor import next_life
-from labrys.control.errors import UsageError
+from labrys.control.errors import MachineError, UsageError
+from labrys.control.nemesis import shim
 from labrys.control.nemesis.disks import layer, volume
 from labrys.control.nemesis.disks import losses as _losses
 from labrys.control.nemesis.disks.layer import Layer
@@ -176,6 +179,22 @@ class Power(CrashFault):
             self._layer.command(node, "keep", names=self._names, writeback_s=self._expire_s)
 
         on_nodes(self.env.nodes, prepare)
+        if not backend_of(self.env.name).is_simulated:
+            self._install_gates()
+
+    def _install_gates(self) -> None:
+        """Let the disks see `sync` and `syncfs`, if this machine can build a program for them."""
+        try:
+            program = shim.build_gate()
+        except MachineError:
+            return
+
+        def install(node: str) -> None:
+            self.env.upload(node, {GATE: program})
+            path = shlex.quote(f"{self.env.home(node)}/{GATE}")
+            self.env.run(node, f"chmod +x {path} && {path} true || rm {path}")
+
+        on_nodes(self.env.nodes, install)
 
     def begin(self) -> None:
         """Make the data durable that was written before the test began."""

@@ -117,7 +117,7 @@ class ImagesEnvironment(Programs, DockerEnvironment):
                 "restarts the container; remove --restart from docker_options"
             )
         # The same again, but the gate comes before the program of the image.
-        words = [container.attrs["Path"], *container.attrs["Args"]]
+        words = ["--stop", container.attrs["Path"], *container.attrs["Args"]]
         container.remove(v=True)
         container = self._created(node, [*options, "--entrypoint", _GATE, command[0], *words])
         container.put_archive("/", pack({_GATE.lstrip("/"): self._build_gate()}))
