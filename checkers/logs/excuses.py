@@ -21,7 +21,7 @@ from labrys.checkers.history import FOREVER
 from labrys.checkers.logs.dating import Written
 from labrys.checkers.logs.last_words import ABORTS
 from labrys.checkers.logs.lives import Life
-from labrys.checkers.logs.marks import OOM, OWN_FAULT, SET_UP, STOPPING, TIME_SKIP, End
+from labrys.checkers.logs.marks import OOM, OWN_FAULT, SCRIPT, SET_UP, STOPPING, TIME_SKIP, End
 from labrys.checkers.logs.tally import STOPS, is_always_bug
 
 AFTER_REPAIR_NS: Final = 10 * 10**9
@@ -138,8 +138,8 @@ class Excuses:
         had_oom_kills = any(facts.get("oom_kills") for _, facts in self._seen("oom"))
         if OOM in end.during and (end.signal is SIGKILL or had_oom_kills):
             return "the oom fault made it run out of memory"
-        own = [what.partition(":")[2] for what in end.during if what.startswith(OWN_FAULT)]
-        if own and (end.code == 0 or end.signal in STOPS):
+        own = end.faults(OWN_FAULT)
+        if own and (end.signal in STOPS or (end.code == 0 and len(own) > len(end.faults(SCRIPT)))):
             return f"the fault {own[0]} stopped it"
         if end.life is None and life.fatal is None and not life.reports:  # an unnumbered end
             if kind := next((e.kind for e in self._events if e.kind not in _END_NO_PROCESS), None):

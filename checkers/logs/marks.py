@@ -43,6 +43,8 @@ STOPPING: Final = "graceful-stop"
 OWN_FAULT: Final = "own-fault"
 """What may go on when a process ends: the cluster was never healthy yet, or a fault is in force.
 The name of a user's own fault follows after a colon."""
+SCRIPT: Final = "script"
+"""Added to such a fault, with its name, if its code does not show that it stops processes."""
 
 LOG_TICK_NS: Final = 10**6
 """The times in a log are rounded down to milliseconds."""
@@ -80,6 +82,10 @@ class End(msgspec.Struct, frozen=True):
         if self.signal is not None:
             return f"signal {self.signal.name}"
         return None if self.code is None else f"exit code {self.code}"
+
+    def faults(self, mark: str) -> list[str]:
+        """Return the names of the faults with this mark that were in force."""
+        return [what.partition(":")[2] for what in self.during if what.startswith(mark)]
 
     def line(self) -> str:
         """Return the line for the log."""

@@ -11,6 +11,7 @@ from labrys.checkers.logs.last_words import reason_of_abort
 from labrys.checkers.logs.lives import ASSERTION, MEMORY_ERROR, Life, Survived
 from labrys.checkers.logs.marks import (
     ENDED,
+    SCRIPT,
     TIME_SKIP,
     End,
     read_end,
@@ -81,6 +82,8 @@ class Tally:
         self._with_unknown_calls: set[str] = set()
         self._unconfirmed: dict[str, str] = {}
         """By node: the kind of an unconfirmed fault during which it crashed."""
+        self._scripts: dict[str, str] = {}
+        """By node: the script that may or may not have been meant to make it exit in order."""
         self._unflushed: list[str] = []
         self._mentions: dict[str, str] = {}
         """By node: a line that only mentions a crash."""
@@ -129,6 +132,10 @@ class Tally:
                 return False
             if found and unconfirmed:
                 self._unconfirmed[node] = unconfirmed
+                return False
+            scripts = life.end.faults(SCRIPT) if life.end and life.end.code == 0 else []
+            if found and scripts and not life.reports:
+                self._scripts[node] = scripts[0]
                 return False
             self._counts[node] += len(found) + life.report_count - len(life.reports)
             told = self._findings.setdefault(node, [])
@@ -205,15 +212,19 @@ class Tally:
             data["gaps"] = self._gaps
         if self._unconfirmed:
             data["crashed_during_unconfirmed_faults"] = self._unconfirmed
-        is_incomplete = (self._gaps or self._unconfirmed) and not self._after_unknown_calls
-        otherwise = Verdict.UNKNOWN if self._after_unknown_calls or is_incomplete else Verdict.VALID
+        doubts = {
+            Cause.UNSUPPORTED: self._after_unknown_calls,
+            Cause.INCOMPLETE: self._gaps or self._unconfirmed,
+            Cause.UNSTATED: self._scripts,
+        }
+        otherwise = Verdict.UNKNOWN if any(doubts.values()) else Verdict.VALID
         return CheckResult(
             Verdict.INVALID if any(self._counts.values()) else otherwise,
             self._summary(survived),
             hint=self._hint(),
             findings=tuple(one for told in self._findings.values() for one in told),
             data=data,
-            cause=Cause.INCOMPLETE if is_incomplete else Cause.UNSUPPORTED,
+            cause=next(filter(doubts.get, doubts), Cause.UNSUPPORTED),
         )
 
     def _summary(self, survived: Sequence[Mapping[str, Any]]) -> str:
@@ -269,6 +280,11 @@ class Tally:
             )
         if self._unconfirmed:
             hints.append("the node did not confirm that fault; faults.jsonl has the error")
+        if self._scripts:
+            hints.append(
+                "if that fault is meant to stop the node, call self.system.stop(node) in it, or "
+                "add 0 to harmless_exit_codes; otherwise the exit is a crash"
+            )
         if self._unflushed:
             hints.append(
                 f"{', '.join(self._unflushed)}: an assertion file is empty or truncated, so a "

@@ -48,9 +48,10 @@ def on_disk() -> Path | None:
     return _DISK if is_usual and _is_tmp_in_memory() and os.access(_DISK, os.W_OK) else None
 
 
-def folders_for(purpose: str) -> list[Path]:
-    """Return the folders with this purpose, of any process."""
-    return _folders("", purpose)
+def folders_for(purpose: str, owner: str = "") -> list[Path]:
+    """Return the folders with this purpose, by default those of any process."""
+    places = {Path(tempfile.gettempdir()), MEMORY, on_disk() or MEMORY}
+    return [path for place in places for path in place.glob(f"labrys-{purpose}-{owner}*.tmp")]
 
 
 def remove_left_folders(*, only_own: bool = False, purpose: str = "*") -> list[str]:
@@ -59,7 +60,7 @@ def remove_left_folders(*, only_own: bool = False, purpose: str = "*") -> list[s
     With `only_own`, only what those left that this process forked.
     """
     removed = []
-    for path in _folders(_COMMAND if only_own else "", purpose):
+    for path in folders_for(purpose, _COMMAND if only_own else ""):
         with suppress(OSError):  # another user's, or somebody else removes it
             facts = path.lstat()
             if not stat.S_ISDIR(facts.st_mode) or facts.st_uid != os.getuid() or is_locked(path):
@@ -71,7 +72,7 @@ def remove_left_folders(*, only_own: bool = False, purpose: str = "*") -> list[s
 
 def is_any_in_use(pid: int) -> bool:
     """Whether a folder of this forked process is still locked, by it or by a descendant."""
-    for path in _folders(f"{_COMMAND}-{pid}-"):
+    for path in folders_for("*", f"{_COMMAND}-{pid}-"):
         with suppress(OSError):  # somebody else removes it
             if is_locked(path):
                 return True
@@ -83,8 +84,3 @@ def _is_tmp_in_memory() -> bool:
     with suppress(OSError):
         return b" /tmp tmpfs " in Path("/proc/self/mounts").read_bytes()
     return False
-
-
-def _folders(owner: str, purpose: str = "*") -> list[Path]:
-    places = {Path(tempfile.gettempdir()), MEMORY, on_disk() or MEMORY}
-    return [path for place in places for path in place.glob(f"labrys-{purpose}-{owner}*.tmp")]

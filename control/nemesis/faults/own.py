@@ -2,10 +2,9 @@
 
 import threading
 from collections.abc import Mapping, Sequence
-from functools import partial
-from typing import Any, ClassVar, Final
+from typing import Any, ClassVar, Final, cast
 
-from labrys.checkers.logs.marks import OWN_FAULT
+from labrys.checkers.logs.marks import OWN_FAULT, SCRIPT
 from labrys.checkers.support.fault_effects import COMMAND
 from labrys.control.clients.worker import not_json
 from labrys.control.environments.backends import backend_of
@@ -19,9 +18,10 @@ from labrys.control.nemesis.package import FaultPackage, Outcome, Planned, each
 from labrys.control.systems.process_system import ProcessSystem
 from labrys.control.systems.roles.stack import as_written
 from labrys.control.systems.user_code.fault_limits import (
-    FaultInContainers,
+    FaultThrough,
     acts_on_processes,
     only_sends_requests,
+    refusing_commands,
 )
 from labrys.control.systems.user_code.own_fault import Fault
 
@@ -76,8 +76,9 @@ class OwnFault(AimedFault):
         self.is_command = is_requests and self.fault.undo is Fault.undo
         self._spares: dict[str, bool] = dict.fromkeys(env.nodes if is_requests else (), True)
         """By node: whether this fault is known to leave its process running."""
+        self._marks = [OWN_FAULT] if is_requests else [OWN_FAULT, SCRIPT]
         if acts_on_processes(self.fault, type(system)):
-            self._spares = dict.fromkeys(env.nodes, False)
+            self._spares, self._marks = dict.fromkeys(env.nodes, False), [OWN_FAULT]
         self._met_ms: dict[tuple[str, int], int] = {}
         """By node and life: the age at which a process first outlived a script."""
         self.ended: set[str] = set()
@@ -90,9 +91,9 @@ class OwnFault(AimedFault):
         written = as_written(system)
         has_image = getattr(written, "image", None) is not None
         if has_image or not backend_of(self.env.name).owns_processes:
-            return FaultInContainers(self.fault(written), written)
-        fault = self.fault(written)
-        return _InView(fault, self.env) if hasattr(self.env, "folders") else fault
+            return FaultThrough(self.fault(written), refusing_commands(written))
+        fault, env = self.fault(written), cast(Any, self.env)
+        return FaultThrough(fault, lambda work: env.view.call(work)) if hasattr(env, "folders") else fault
 
     def apply(self, planned: Planned) -> Outcome:
         """Call `apply` for each target; databases that it stops stay down until the undo."""
@@ -121,8 +122,9 @@ class OwnFault(AimedFault):
     def _mark(self, node: str, *, is_in_force: bool) -> None:
         """Let the record of an exit name this fault, unless it leaves the process running."""
         if not (is_in_force and self._spares.get(node)):
-            mark = f"{OWN_FAULT}:{self.kind}"
-            note_fault(self.env, self.system.process_name, node, mark, is_in_force=is_in_force)
+            for mark in self._marks:
+                name, what = self.system.process_name, f"{mark}:{self.kind}"
+                note_fault(self.env, name, node, what, is_in_force=is_in_force)
 
     def _watch_script(self, node: str) -> None:
         """Note whether the process that has met a script is still running a while later."""
@@ -179,17 +181,6 @@ class OwnFault(AimedFault):
         if problem:
             raise ClusterError(f"evidence returned {problem}")
         return found
-
-
-class _InView:
-    """Has the methods of a `Fault`, and lets them see the same files as the nodes."""
-
-    def __init__(self, fault: Fault, env: Any) -> None:
-        def call(method: str, node: str) -> Any:
-            return env.view.call(partial(getattr(fault, method), node))
-
-        self.apply, self.undo = partial(call, "apply"), partial(call, "undo")
-        self.evidence = partial(call, "evidence")
 
 
 def package_of(kind: str, fault: type[Fault], system: type = object) -> type[FaultPackage]:

@@ -50,20 +50,29 @@ def needs_installed_program(method: str) -> str:
     )
 
 
-class FaultInContainers:
-    """Has the methods of a `Fault` on real containers, and refuses its commands."""
+class FaultThrough:
+    """Has the methods of a `Fault`, and calls each of them through `run`."""
 
-    def __init__(self, fault: Fault, system: object) -> None:
+    def __init__(self, fault: Fault, run: Callable[[Callable[[], Any]], Any]) -> None:
         def call(method: str, node: str) -> Any:
-            token = _is_in_fault.set(True)
-            try:
-                return getattr(fault, method)(node)
-            finally:
-                _is_in_fault.reset(token)
+            return run(partial(getattr(fault, method), node))
 
         self.apply, self.undo = partial(call, "apply"), partial(call, "undo")
         self.evidence = partial(call, "evidence")
-        vars(system).update({name: _limited(name, getattr(system, name)) for name in _OF_MACHINES})
+
+
+def refusing_commands(system: object) -> Callable[[Callable[[], Any]], Any]:
+    """Return a `run` for real containers, during which the system refuses to run commands."""
+    vars(system).update({name: _limited(name, getattr(system, name)) for name in _OF_MACHINES})
+
+    def run(work: Callable[[], Any]) -> Any:
+        token = _is_in_fault.set(True)
+        try:
+            return work()
+        finally:
+            _is_in_fault.reset(token)
+
+    return run
 
 
 def _limited(name: str, method: Callable[..., Any]) -> Callable[..., Any]:

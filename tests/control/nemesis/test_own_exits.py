@@ -82,9 +82,14 @@ class Own(Fault):
         ("exits", "self.system.run(node, 'true')", [], "invalid"),
         ("plain", "client.ask('quit')", [], "invalid"),
         ("plain", "client.ask('quit')", [0], "valid"),
-        ("plain", "self.system.run(node, 'touch stop')", [], "valid"),
+        ("plain", "self.system.run(node, 'touch stop')", [], "unknown"),
+        ("plain", "self.system.run(node, 'touch stop')", [0], "valid"),
+        ("plain", "self.system.pid, self.system.run(node, 'touch stop')", [], "valid"),
     ],
-    ids=["request", "script", "fatal-request", "declared-request", "stopping-script"],
+    ids=[
+        *("request", "script", "fatal-request", "declared-request"),
+        *("fatal-script", "declared-script", "stopping-script"),
+    ],
 )
 def test_only_a_fault_that_is_meant_to_stop_its_node_excuses_an_exit(
     tmp_path, habit, action, codes, verdict
