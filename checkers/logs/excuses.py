@@ -197,21 +197,11 @@ class Excuses:
         )
 
     def for_staying_down(self, last_write_ns: int, life: int, until_ns: int) -> Iterator[str]:
-        """Yield why a correct database might still be unable to serve at `until_ns`.
-
-        Disk errors excuse only the `life` that met them. A write that succeeded long enough after
-        them shows that it had got over them.
-        """
+        """Yield why a correct database might still be unable to serve at `until_ns`."""
         if damage := self.lost_data():
             yield damage
-        if any(
-            last_write_ns <= self._limit_ns(repair) and life <= facts.get("lives", [life])[-1]
-            for repair, facts in self._disk_errors()
-        ):
-            yield (
-                f"the disk of {self._node} returned errors, after which a database may need a "
-                "restart (add the fault kill to test that)"
-            )
+        if self.may_need_restart(last_write_ns, life):
+            yield f"the disk of {self._node} returned errors, and it was not restarted since"
         if any(
             last.kind == "disk" and last_write_ns <= self._lasts_until_ns(last)
             for last in self._unconfirmed()
@@ -222,6 +212,13 @@ class Excuses:
                 f"the clock of {self._node} was set back, and a database may still be waiting for "
                 "it to catch up"
             )
+
+    def may_need_restart(self, last_write_ns: int, life: int) -> bool:
+        """Whether this life has met disk errors, and no write long after them shows it cured."""
+        return any(
+            last_write_ns <= self._limit_ns(repair) and life <= facts.get("lives", [life])[-1]
+            for repair, facts in self._disk_errors()
+        )
 
     def lost_data(self) -> str | None:
         """Return how the node lost data that it had flushed, which may matter at any later time."""

@@ -165,6 +165,8 @@ class AfterHeal:
         self.see_faults(faults)
         self.written: dict[str | None, None] = {}
         """The keys that may have been changed, in order; None is an object without a key."""
+        self.last_write_ns: dict[str, int] = {}
+        """By node: when the last write of the main phase that it acknowledged began."""
         self._worked: set[str] = set()
         """The functions that succeeded in the main phase."""
         self._tried: set[str] = set()
@@ -214,6 +216,8 @@ class AfterHeal:
             self._worked.add(invoke.f)
         if node is None or completion is None:
             return
+        if is_write and is_ok:
+            self.last_write_ns[node] = invoke.time
         is_served = is_ok or was_answered(operation)
         is_at_first = completion.time < self._first_fault_ns
         self._of_all.see(node, completion, is_served=is_served, is_at_first=is_at_first)

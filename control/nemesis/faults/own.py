@@ -93,7 +93,9 @@ class OwnFault(AimedFault):
         if has_image or not backend_of(self.env.name).owns_processes:
             return FaultThrough(self.fault(written), refusing_commands(written))
         fault, env = self.fault(written), cast(Any, self.env)
-        return FaultThrough(fault, lambda work: env.view.call(work)) if hasattr(env, "folders") else fault
+        if not hasattr(env, "folders"):
+            return fault
+        return FaultThrough(fault, lambda work: env.view.call(work))  # It sees the nodes' files.
 
     def apply(self, planned: Planned) -> Outcome:
         """Call `apply` for each target; databases that it stops stay down until the undo."""

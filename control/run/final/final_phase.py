@@ -86,11 +86,19 @@ def final_phase(
     """
     end_states: EndStates = {}
     timers: dict[str, Any] = {}
-    has_recovered = _recover(nodes, timeouts, journal)
+
+    def restart() -> bool:
+        writes = clients.recap().after_heal().last_write_ns if clients else {}
+        restarted = [] if stop.is_set() else nodes.restart_after_disk_errors(timeouts, writes)
+        if restarted:
+            journal.say(f"restarted {', '.join(restarted)}: no service since disk errors")
+        return bool(restarted)
+
+    has_recovered = _recover(nodes, timeouts, journal, restart)
     if has_recovered:
         with journal.step("final phase", seconds_as="final_s"):
             failed_before = clients.failed_count() if clients else 0
-            after = clients and _read(nodes, clients, timeouts, stop, journal)
+            after = clients and _read(nodes, clients, timeouts, stop, journal, restart)
             if preloaded.written and nodes.failure() is None and not stop.is_set():
                 journal.log_step("reading the preloaded keys")
                 with _waiting_for(nodes):
@@ -110,10 +118,14 @@ def final_phase(
     return Ending(failure, end_states, timers, was_read, preloaded, stop.detail(Reason.NO_ROOM))
 
 
-def _recover(nodes: HealedNodes, timeouts: Timeouts, journal: Journal) -> bool:
+def _recover(
+    nodes: HealedNodes, timeouts: Timeouts, journal: Journal, restart: Callable[[], bool]
+) -> bool:
     has_recovered = False
     with journal.step("recovery", seconds_as="recovery_s"):
-        has_recovered = nodes.recover(timeouts)
+        if not (has_recovered := nodes.recover(timeouts)):
+            with _waiting_for(nodes):
+                has_recovered = restart() and nodes.failure() is None
     if has_recovered:
         lost, taken_s = sorted(nodes.lost()), journal.timings["recovery_s"]
         without = f" without {', '.join(lost)}, whose files were damaged" if lost else ""
@@ -123,7 +135,12 @@ def _recover(nodes: HealedNodes, timeouts: Timeouts, journal: Journal) -> bool:
 
 
 def _read(
-    nodes: HealedNodes, clients: FinalClients, timeouts: Timeouts, stop: Stop, journal: Journal
+    nodes: HealedNodes,
+    clients: FinalClients,
+    timeouts: Timeouts,
+    stop: Stop,
+    journal: Journal,
+    restart: Callable[[], bool],
 ) -> AfterHeal | None:
     """Do the final reads and writes, and return what `FinalReads.read` returns."""
     clients.mark(FINAL, PHASE)
@@ -132,7 +149,7 @@ def _read(
         clients.interpreter,
         recorded=clients.recorded,
         clock_ns=clients.clock_ns,
-        aside=_aside(nodes, clients, stop, journal),
+        aside=_aside(nodes, clients, stop, journal, restart),
         is_scripted=clients.is_scripted,
         recap=clients.recap,
     )
@@ -152,7 +169,13 @@ def _look_for_deadlock(nodes: HealedNodes, clients: FinalClients, stop: Stop) ->
         nodes.has_failed(deadlocked, is_deadlock=True)
 
 
-def _aside(nodes: HealedNodes, clients: FinalClients, stop: Stop, journal: Journal) -> Aside:
+def _aside(
+    nodes: HealedNodes,
+    clients: FinalClients,
+    stop: Stop,
+    journal: Journal,
+    restart: Callable[[], bool],
+) -> Aside:
     def remark(one: Remark) -> None:
         clients.mark(one.as_value(), LOG)
 
@@ -162,7 +185,7 @@ def _aside(nodes: HealedNodes, clients: FinalClients, stop: Stop, journal: Journ
             clients.scenario, clients.clock_ns, clients.sleep, remark, stop.is_set, journal.say
         )
         patience.begin(Awaited.RECOVERY)
-    return Aside(clients.unrecorded, patience, nodes.restarts, remark, journal.say)
+    return Aside(clients.unrecorded, patience, nodes.restarts, restart, remark, journal.say)
 
 
 @contextmanager

@@ -91,8 +91,14 @@ class FinalReads:
             marked = MarkedChecks(scenario, workload, calls, aside, self._recorded)
         if isinstance(reads, ConvergingReads):  # they ask every node, up to a limit of their own
             summary = self._play(generator.clients(reads.at(nodes)), without=without, by_node=True)
+        else:
+            summary = calls.play(reads)
+        has_failures = summary.fail or summary.info
+        if has_failures and self._after_heal().silent() and aside.restart_after_disk_errors():
+            return self.read(within_s, without, router)
+        if isinstance(reads, ConvergingReads):
             after = self._after_heal() if summary.fail else None
-        elif (summary := calls.play(reads)).fail or summary.info:
+        elif has_failures:
             is_leader_elsewhere = not summary.ok and self._is_served_without_client(nodes)
             if marked and isinstance(reads, Planning) and not is_leader_elsewhere:
                 assert isinstance(reads.planner, FinalPhase), "that is the workload's planner"

@@ -125,7 +125,8 @@ class FinalWrites:
             if self._is_stopped or (ops := ops_of(round_)) is None:
                 return
             if round_ >= _ROUNDS_MIN and self._clock_ns() >= until_ns:
-                if not self._outlast(lambda: ops_of(next(rounds))):
+                is_restarted = self._aside.restart_after_disk_errors()
+                if not (is_restarted or self._outlast(lambda: ops_of(next(rounds)))):
                     return
                 until_ns = self._clock_ns() + self._within_s * 1e9
                 continue

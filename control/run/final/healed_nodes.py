@@ -39,6 +39,16 @@ class HealedNodes:
         self._recovery = self._deployment.recovery()
         return self._recovery.await_healthy(self._heal, timeouts.sleepers_s, timeouts.healthy_s)
 
+    def restart_after_disk_errors(
+        self, timeouts: Timeouts, last_write_ns: Mapping[str, int]
+    ) -> list[str]:
+        """Restart the nodes that may need it on a sound disk, recover again, and return them."""
+        if restarted := self._begun.restart_after_disk_errors(last_write_ns):
+            self.end_wait()
+            self._begun.await_healthy(self._heal, timeouts.sleepers_s, timeouts.healthy_s)
+            self.begin_wait()
+        return restarted
+
     def failure(self) -> NotRecovered | None:
         """Return what is known about a cluster that has not recovered."""
         return self._recovery.failure if self._recovery else None

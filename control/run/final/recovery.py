@@ -5,8 +5,9 @@ from contextlib import AbstractContextManager, nullcontext, suppress
 from typing import Final
 
 from labrys.checkers.fault import FaultEvent
-from labrys.checkers.logs.excuses import clocks_caught_up_ns
+from labrys.checkers.logs.excuses import Excuses, clocks_caught_up_ns
 from labrys.checkers.run.liveness import NotRecovered
+from labrys.control.environments.supervisor import supervisor_of
 from labrys.control.errors import ClusterError, NotHealthyError, RefusedUndoError
 from labrys.control.judging.rules.remarks import Awaited
 from labrys.control.run.deployment.supervision import Supervision
@@ -50,6 +51,7 @@ class Recovery:
         self._patience = patience
         patience.begin(Awaited.RECOVERY)
         self._stage = stage
+        self._faults = faults
         self._caught_up_ns = clocks_caught_up_ns(faults)
         self._system = system = stage.system
         self._is_real = stage.is_real
@@ -125,6 +127,24 @@ class Recovery:
         if refusal is not None:
             raise refusal
         return is_well
+
+    def restart_after_disk_errors(self, last_write_ns: Mapping[str, int]) -> list[str]:
+        """Restart the processes that disk errors excuse until then, and return their nodes."""
+        restarted, latest_ns = [], max(last_write_ns.values(), default=-1)
+        hit = {node for event in self._faults if event.kind == "disk" for node in event.targets}
+        for part in parts_of(self._system):
+            is_serving = not last_write_ns.keys().isdisjoint(part.nodes)
+            for node in filter(hit.__contains__, part.nodes):
+                life = supervisor_of(part.env, part.process_name).life(node)
+                written_ns = last_write_ns.get(node, -1) if is_serving else latest_ns
+                is_excused = Excuses(self._faults, node).may_need_restart(written_ns, life.number)
+                if is_excused and life.age_ms is not None:
+                    part.stop(node)
+                    part.start(node)
+                    restarted.append(node)
+        if restarted:
+            self._patience.begin(Awaited.RECOVERY)
+        return restarted
 
     def has_failed(
         self,

@@ -32,6 +32,8 @@ class Aside(NamedTuple):
     patience: Waiting
     restarts: Callable[[], int]
     """Returns how often the supervisor has restarted a node."""
+    restart_after_disk_errors: Callable[[], bool]
+    """Restarts the nodes that may not serve before that, and returns whether there were any."""
     remark: Callable[[Remark], None]
     say: Callable[[str], None]
 
