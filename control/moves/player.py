@@ -87,9 +87,7 @@ class Player:
             start_ns=world.now_ns - started_ns,
             long_wait_ns=round(dead_after_s * SECOND_NS),
             followers_refuse=scenario.system.followers_refuse,
-            checks_progress=bool(
-                scenario.spec.progress_within or scenario.system.progress_within_s
-            ),
+            checks_progress=bool(scenario.progress_within_s),
             is_over=self._is_over,
             between_writes=self._commanding.step,
         )

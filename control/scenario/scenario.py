@@ -5,7 +5,7 @@ from __future__ import annotations
 import secrets
 from collections.abc import Callable, Iterable
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from labrys.checkers.run.facts.after_heal import Declared
 from labrys.control.base.node_names import by_role, role_of
@@ -39,6 +39,8 @@ if TYPE_CHECKING:
     from labrys.control.spec.spec import Spec
 
 _System = TypeVar("_System", bound=ProcessSystem)
+_ASKED_MIN: Final = 6
+"""With a limit on stalls: the requests in a second, and those to each node within the limit."""
 
 
 class Scenario:
@@ -177,6 +179,18 @@ class Scenario:
             return not self.workload.marked.__module__.startswith("labrys.control.systems.builtin")
         is_own = WORKLOADS.get(self.workload.name) is not self.workload
         return is_own and self.spec.nodes == 1
+
+    @property
+    def progress_within_s(self) -> float | None:
+        """The longest stall that the test or the system allows."""
+        return self.spec.progress_within or self.system.progress_within_s
+
+    @property
+    def ops_per_s(self) -> float:
+        """The rate of the test, raised if every node has to be asked more often to see a stall."""
+        if not (limit_s := self.progress_within_s):
+            return self.spec.ops_per_s
+        return max(self.spec.ops_per_s, _ASKED_MIN * max(1, len(self.client_nodes) / limit_s))
 
     @cached_property
     def timing(self) -> Timing:

@@ -117,7 +117,7 @@ class FixedTimes:
             clients = workload_operations(scenario, steering)
         else:  # In this order, the workload's generator is called only when an operation is due.
             operations = workload_operations(scenario, steering)
-            clients = generator.stagger(1 / spec.ops_per_s, operations)
+            clients = generator.stagger(1 / scenario.ops_per_s, operations)
         both = generator.any_of(clients, generator.nemesis(self._faults(nemesis)))
         draws_registers = scenario.exposing is not None and spec.operations is None
         # Stored simulated runs are replayed from their seeds, so their operations must not change.
@@ -518,14 +518,14 @@ def _in_rounds(
 ) -> Generator:
     spec, steering = scenario.spec, steering or Steering()
     clients = load or workload_operations(scenario, steering)
-    has_promise = bool(spec.progress_within or scenario.system.progress_within_s)
+    has_promise = bool(scenario.progress_within_s)
     keeps_rate = has_promise or (spec.fault_rounds is None and script is not MaintenanceRounds)
     return nemesis.in_rounds(
         script,
         scenario.timing.timetable,
         clients,
         progress,
-        spec.ops_per_s,
+        scenario.ops_per_s,
         keeps_rate=keeps_rate,
         steering=steering,
     )

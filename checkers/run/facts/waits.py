@@ -116,6 +116,9 @@ class Waits:
                 _add(self.overlapping, wait)
                 if end_ns - wait.start_ns >= self._kept_from_ns:
                     self.single.append(wait)
+                    for start_ns, _, later in recent:  # They have waited in it too.
+                        if start_ns < end_ns:
+                            wait.add(later)
         while not responses and recent and now_ns - recent[0][0] >= recent[0][1]:
             self._settle_oldest(now_ns)
 

@@ -127,10 +127,8 @@ class Waiting:
                 isinstance(workload, PromiseWorkload) and workload.states_patience
             )
         else:
-            promised_s = spec.progress_within or scenario.system.progress_within_s
-            is_stated = bool(
-                self._healthy_within_s(part) or (awaited is Awaited.RECOVERY and promised_s)
-            )
+            is_promised = awaited is Awaited.RECOVERY and scenario.progress_within_s
+            is_stated = bool(self._healthy_within_s(part) or is_promised)
         if scenario.backend.is_simulated:
             can_wait = self.can_skip
         else:  # A failed start convicts nobody, and raftkv promises the usual limits.

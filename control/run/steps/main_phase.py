@@ -7,6 +7,7 @@ from typing import Final
 from labrys.checkers.history import MAIN
 from labrys.checkers.op import Op, OpType
 from labrys.control.clients.router import Router
+from labrys.control.clients.spacing import Silence, Spaced
 from labrys.control.judging.rules.remarks import Awaited
 from labrys.control.nemesis.events import commands
 from labrys.control.nemesis.timing.owed import (
@@ -157,6 +158,9 @@ class MainPhase:
             clients=spec.concurrency,
         )
         both = scenario.timing.generator(scenario, self._deployment.nemesis, progress)
+        if scenario.progress_within_s and not spec.is_listed:
+            silence = Silence(self._recording.is_write, spec.op_timeout, spec.concurrency)
+            both = Spaced(both, silence)
         if (owed := self._owed()) is not None:
             rest = partial(Overtime, length_ns=0) if spec.regression else None
             return WithOwedFaults(both, owed, rest)
@@ -196,7 +200,7 @@ class MainPhase:
     def _dead_after_s(self) -> float:
         """Return after how long without a write rounds or moves are given up."""
         spec, system = self._scenario.spec, self._deployment.system
-        promised_s = spec.progress_within or system.progress_within_s or 0
+        promised_s = self._scenario.progress_within_s or 0
         waits = self._deployment.patience
         is_patient = waits.can_skip and waits.has_patience(Awaited.RECOVERY) and spec.moves is None
         usual_s = _SIMULATED_DEAD_S if is_patient else self._timeouts.healthy_s

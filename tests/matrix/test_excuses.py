@@ -1,4 +1,4 @@
-"""What a store does with its disk: correct habits pass, and their broken twins fail."""
+"""What labrys has to see or do itself before it can judge: correct stores, and broken twins."""
 
 import json
 
@@ -6,13 +6,14 @@ import pytest
 from tests.whole_runs import WholeRun
 
 SERVICE = """
-import ctypes, json, os, socket, sys
+import ctypes, json, os, socket, sys, time
 
-flush, after_error = sys.argv[1:]
+flush, habit = sys.argv[1:]
 log = open("data/log", "a+b", buffering=0)
 log.seek(0)
 values = dict(json.loads(line) for line in log.read().splitlines() if line.endswith(b"]"))
-has_failed = "for good" in after_error and os.path.exists("failed")
+has_failed = "for good" in habit and os.path.exists("failed")
+hangs_at = time.monotonic() + 2 if "hangs" in habit and log.tell() else None
 server = socket.create_server(("", 8000), backlog=64)
 while True:
     link, _ = server.accept()
@@ -21,7 +22,9 @@ while True:
         if not line:
             continue
         key, value = json.loads(line)
-        if has_failed and (value is not None or "writes" not in after_error):
+        if hangs_at and time.monotonic() > hangs_at:
+            hangs_at = time.sleep(6)
+        if has_failed and (value is not None or "writes" not in habit):
             link.sendall(b'"failed"\\n')
             continue
         try:
@@ -59,15 +62,15 @@ class Store(ProcessSystem):
     only_nodes = 1
     offers = frozenset({"get", "put"})
     healthy_within_s = 30
-    option_defaults = {"flush": "fsync", "after-error": "refuses"}
+    option_defaults = {"flush": "fsync", "habit": "refuses"}
     def install(self, node): self.upload(node, {"service.py": SERVICE.encode()})
     def command(self, node):
-        return [self.python(node), "service.py", self.options["flush"], self.options["after-error"]]
+        return [self.python(node), "service.py", self.options["flush"], self.options["habit"]]
     def data_dir(self, node): return f"{self.home(node)}/data"
     def client(self, node, access): return Client(self.endpoint(node), access.timeout_s)
     def health(self, node):
         try:
-            if "unhealthy" in self.options["after-error"]:
+            if "unhealthy" in self.options["habit"]:
                 Client(self.endpoint(node), 1).get("health")
         except (OSError, UnavailableError):
             return "it has failed"
@@ -75,13 +78,13 @@ class Store(ProcessSystem):
 """
 
 
-def run_with(folder, env, option, kind, options):
+def run_with(folder, env, option, kind, options, *words):
     (system := folder / "store.py").write_text(f"SERVICE = {SERVICE!r}\n{SYSTEM}")
     plan = [{"at_s": 1, "hold_s": 0.3, "kind": kind, "options": options}]
     run = WholeRun(
         folder,
         *("--system", str(system), "--env", env, "--seed", "1", "--time-limit", "3"),
-        *("--rate", "40", "--system-option", option, "--fault-plan", json.dumps(plan)),
+        *("--rate", "40", "--system-option", option, "--fault-plan", json.dumps(plan), *words),
     )
     out = run.end()
     return run.results(), out
@@ -108,7 +111,7 @@ def test_syncfs_is_a_flush(tmp_path, env, flush, verdict):
 @pytest.mark.parametrize("how_long", ["", " for good"])
 def test_disk_errors_excuse_a_store_until_labrys_has_restarted_it(tmp_path, habit, how_long):
     options = {"modes": ["error"], "operations": ["write"]}
-    results, out = run_with(tmp_path, "sim", f"after-error={habit}{how_long}", "disk", options)
+    results, out = run_with(tmp_path, "sim", f"habit={habit}{how_long}", "disk", options)
     verdicts = {name: each["verdict"] for name, each in results["checkers"].items()}
     verdicts.pop("stats")  # The main phase may have seen no success after the fault.
     assert "restarted n1" in out
@@ -116,3 +119,12 @@ def test_disk_errors_excuse_a_store_until_labrys_has_restarted_it(tmp_path, habi
         assert verdicts["liveness"] == "invalid", out
     else:
         assert {*verdicts.values()} == {"valid"}, out
+
+
+@pytest.mark.integration(needs="simulator")
+@pytest.mark.parametrize("rate", ["0.1", "40"])
+@pytest.mark.parametrize(("limit", "verdict"), [("5", "invalid"), ("7", "valid")])
+def test_labrys_asks_often_enough_to_check_a_limit(tmp_path, rate, limit, verdict):
+    words = ("--time-limit", "12", "--rate", rate, "--progress-within", limit)
+    results, out = run_with(tmp_path, "sim", "habit=hangs", "kill", {}, *words)
+    assert results["verdict"] == verdict, out
