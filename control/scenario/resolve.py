@@ -171,6 +171,10 @@ def resolve(fields: Mapping[str, Any]) -> Spec:
         )
     if isinstance(spec.moves, list) and not spec.faults:
         spec = msgspec.structs.replace(spec, faults=kinds_of(spec.moves))
+    # Maelstrom's nodes may refuse without a leader, and lists and moves choose their own nodes.
+    has_leader = system.followers_refuse and not system._speaks_lines
+    if has_leader and spec.operations is None and spec.moves is None:
+        spec = msgspec.structs.replace(spec, follow_leader=True)
     if spec.faults == ["all"]:
         # In a fixed order, whatever this machine supports. Unsupported ones are left out and
         # reported when the environment is known.

@@ -107,6 +107,7 @@ def test_syncfs_is_a_flush(tmp_path, env, flush, verdict):
 
 
 @pytest.mark.integration(needs="simulator")
+@pytest.mark.nightly_cases("writes|unhealthy")
 @pytest.mark.parametrize("habit", ["refuses", "refuses writes", "is unhealthy"])
 @pytest.mark.parametrize("how_long", ["", " for good"])
 def test_disk_errors_excuse_a_store_until_labrys_has_restarted_it(tmp_path, habit, how_long):
@@ -122,6 +123,7 @@ def test_disk_errors_excuse_a_store_until_labrys_has_restarted_it(tmp_path, habi
 
 
 @pytest.mark.integration(needs="simulator")
+@pytest.mark.nightly_cases("-40")
 @pytest.mark.parametrize("rate", ["0.1", "40"])
 @pytest.mark.parametrize(("limit", "verdict"), [("5", "invalid"), ("7", "valid")])
 def test_labrys_asks_often_enough_to_check_a_limit(tmp_path, rate, limit, verdict):

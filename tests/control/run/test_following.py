@@ -140,12 +140,16 @@ def test_a_leader_that_is_named_is_found_and_its_faults_can_be_listed(tmp_path: 
 
 
 @pytest.mark.integration(needs="simulator")
-@pytest.mark.parametrize("follows", [False, True])
-def test_clients_and_default_targets_go_to_the_leader_only_if_asked(
-    tmp_path: Path, *, follows: bool
+@pytest.mark.parametrize(("is_asked", "declares"), [(False, False), (True, False), (False, True)])
+def test_clients_and_default_targets_go_to_the_leader_only_if_asked_or_declared(
+    tmp_path: Path, *, is_asked: bool, declares: bool
 ) -> None:
+    system, follows = tmp_path / "db.py", is_asked or declares
+    text = Path(LEADER_ONLY).read_text()
+    system.write_text(text.replace("refuse = True", f"refuse = {declares}"))
     pauses = {"faults": {"pause": {"hold_s": 0.05}}, "fault_interval": 0.7, "fault_quiet": 0}
-    outcome = small(tmp_path, system=LEADER_ONLY, follow_leader=follows, time_limit=3, **pauses)
+    outcome = small(tmp_path, system=str(system), follow_leader=is_asked, time_limit=3, **pauses)
+    assert {op.node for op in main_phase(outcome)[-60:] if op.is_client} > {"n2"}
     assert outcome.results.verdict == "valid"
     assert bool(aims(outcome)) is follows
     assert (outcome.results.checkers["availability"].data["answered_rate"] > 0.6) is follows
