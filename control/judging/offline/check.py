@@ -39,6 +39,7 @@ _TIMES_OWN_CHECK: Final = 4
 _LISTED_MAX: Final = 10
 _READING_CHARS_MAX: Final = 100
 _ERROR_CHARS_MAX: Final = 1_000
+_OF_OUTCOMES: Final = frozenset({"availability", "coverage", "evidence", "liveness", "stats"})
 """An error may quote a file, which can have lines of any length; longer messages are cut."""
 
 # Modules for runs are imported only when needed, which halves the time for a single file.
@@ -267,27 +268,32 @@ def _check_as(run: "RunDirectory", spec: "Spec", reading: Reading) -> Checked:
 def _despite_masking(
     run: "RunDirectory", stored: Results, again: dict[str, CheckResult], *, has_new_level: bool
 ) -> dict[str, CheckResult]:
-    """Return the stored results if the new ones differ, although the files have not changed.
+    """Keep the stored results of the checkers that read values, if the new ones differ.
 
-    The run was judged by its real values. A model or a log pattern may take their labels otherwise.
+    The run was judged by its real values, which are gone. A model or a log pattern may take their
+    labels otherwise. The checkers that read only times and outcomes apply today's rules.
     """
     from labrys.control.store.files.masked import evidence_checksum
 
     both = (stored.checkers, again)
     limited = {name for each in both for name, one in each.items() if one.cause is Cause.LIMIT}
-    before, now = ({n: each[n].verdict for n in each.keys() - limited} for each in both)
+    ignored = limited | _OF_OUTCOMES
+    before, now = ({n: each[n].verdict for n in each.keys() - ignored} for each in both)
     if all(before.get(n, Verdict.VALID) is now.get(n, Verdict.VALID) for n in before | now):
         return again
     is_same_test = False
     with suppress(OSError):  # the files are not as they were
         is_same_test = not has_new_level and evidence_checksum(run.path) == stored._masked
     note = (
-        "the checks that need them are not repeated, and the run keeps its results"
+        "the checks that need them are not repeated, and keep their results"
         if is_same_test
         else "the checkers see their labels instead, which may affect the verdict"
     )
     click.echo(f"note: {run.path}: some values are stored masked; {note}", err=True)
-    return stored.checkers if is_same_test else again
+    if not is_same_test:
+        return again
+    kept = {name: one for name, one in stored.checkers.items() if name not in _OF_OUTCOMES}
+    return kept | {name: one for name, one in again.items() if name in _OF_OUTCOMES}
 
 
 def _assert_read_as_recorded(run: "RunDirectory", reading: Reading) -> None:

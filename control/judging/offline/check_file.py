@@ -170,7 +170,8 @@ def _check(events: EventFile, reading: Reading, limits: Limits) -> Checked:
         readings, events.more = dict(events.readings), None
         supplements = how.supplements if is_ours else ()
         # A run would check the refusals that make a claim about the register.
-        has_claims = how.model == "cas-register" and reading.failed_cas is None
+        has_claims = how.model in ("register", "cas-register") and how.level != "eventual"
+        has_claims &= reading.failed_cas is None
         has_claims &= how.nil_read == "absent" or is_nil_open
         if not supplements and has_claims and results[main.name].verdict is Verdict.VALID:
             supplements = _of_refusals(events, how.initial)

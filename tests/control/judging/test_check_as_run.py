@@ -67,6 +67,13 @@ def test_a_refusal_with_a_reason_has_to_be_true(tmp_path, capsys, expected, erro
     assert labrys(capsys, "check", str(file), "--model", "cas-register", *flags)[0] == code
 
 
+@pytest.mark.parametrize(("error", "code"), [("not-found", 1), ("no-leader", 0)])
+def test_a_register_that_was_written_is_not_missing(tmp_path, capsys, error, code):
+    operations = [LOST[0], ("read", None, "fail", None, error), LOST[1]]
+    file = written(tmp_path / "history.jsonl", operations)
+    assert labrys(capsys, "check", str(file), "--model", "register")[0] == code
+
+
 @pytest.mark.parametrize(
     ("operations", "level", "flags", "code"),
     [

@@ -165,6 +165,18 @@ def test_files_that_have_changed_do_not_keep_the_stored_results(tmp_path, capsys
     assert checked(run, capsys)["logs"] == "invalid"
 
 
+def test_masked_values_do_not_keep_an_outdated_result_about_the_run(tmp_path, capsys):
+    spec = resolve({"env": "sim", "system": str(SYSTEM), "seed": 1})
+    run = stored(tmp_path / "run", spec, drawn(random.Random(1))[0], "password=DUMMY-1\n")
+    results = run.read_results()
+    today = checked(run, capsys)["evidence"]
+    for name, verdict in {"evidence": "valid", "logs": "unknown"}.items():
+        results["checkers"][name]["verdict"] = verdict
+    run.write_results(results)
+    again = checked(run, capsys)
+    assert (today, again["evidence"], again["logs"]) == ("unknown", "unknown", "unknown")
+
+
 def test_an_id_from_the_server_has_one_form_once_the_test_has_sent_it(tmp_path):
     recorder, token = Recorder(tmp_path / "history.jsonl"), "sk_test_0123456789abcdef"
     for kind, value in [("invoke", None), ("ok", token), ("invoke", token), ("ok", token)]:
