@@ -39,7 +39,7 @@ def is_sealed(tested: Tested, run_dir: Path, code: Collection[str]) -> bool:
     inode, _, signature = tested.seal.partition(":")
     content = _content(tested, run_dir, code, inode)
     # The control container has a home of its own.
-    stored = (_key_in(each) for each in (_key_file(), cache().parent / "container" / _STATE / _KEY))
+    stored = (_key_in(each) for each in (key_file(), cache().parent / "container" / _STATE / _KEY))
     return any(
         hmac.compare_digest(_signature(key, content).encode(), signature.encode())
         for key in (*filter(None, stored), _KEY_OF_PROCESS)
@@ -65,7 +65,7 @@ def _signature(key: bytes, content: bytes) -> str:
 
 
 def _own_key() -> bytes:
-    file = _key_file()
+    file = key_file()
     if not os.path.exists(file):
         fresh = file.with_name(f".{file.name}-{token_hex(4)}")
         with suppress(OSError):  # the home is read-only, or another process was faster
@@ -85,6 +85,6 @@ def _key_in(file: Path) -> bytes | None:
     return None
 
 
-def _key_file() -> Path:
+def key_file() -> Path:
     """Not in the cache, which CI systems upload."""
     return Path(os.environ.get("XDG_STATE_HOME") or Path.home() / _STATE, _KEY)

@@ -79,6 +79,13 @@ def test_a_folder_that_a_job_cannot_name_is_refused(top):
     assert not [*Path().iterdir()]
 
 
+def test_the_job_needs_no_key_of_this_machine(top, tmp_path_factory, monkeypatch):
+    state = tmp_path_factory.mktemp("state")
+    monkeypatch.setenv("XDG_STATE_HOME", str(state))
+    assert programs_for([write(state / "labrys/run-key")]).doubts == []
+    assert programs_for([write(state / "other")]).doubts != []
+
+
 def test_the_job_has_the_whole_repository(top, site):
     assert programs_for([write(top / "schema.sql"), top / ".git/HEAD"]).doubts == []
     used = install(site, "common", "common.py", url=write(top / "common/x.py").parent.as_uri())

@@ -15,6 +15,7 @@ import msgspec
 from labrys.control.cli.new.ci.origins import top_of
 from labrys.control.environments.scripts import search_path
 from labrys.control.sim.native.launch import is_script_tool
+from labrys.control.spec.project.seal import key_file
 from labrys.control.spec.project.tested import some
 from labrys.control.store.provenance.imports import is_installed
 from labrys.control.systems.install.packages import cache
@@ -60,6 +61,7 @@ def programs_for(files: Iterable[Path]) -> Programs:
     project, downloads = top_of(Path()), cache().resolve()
     used = sorted(file for file in files if os.path.isfile(file) or os.path.isdir(file))
     used = [file for file in used if ".git" not in file.parts]  # labrys reads the commit there.
+    used = [file for file in used if file != key_file().resolve()]  # Each machine makes its own.
     downloaded = {f.relative_to(downloads).parts[0] for f in used if f.is_relative_to(downloads)}
     used = [f for f in used if not f.is_relative_to(downloads.parent) and not _is_of_python(f)]
     inside = [file for file in used if file.is_relative_to(project) and file.is_file()]
