@@ -133,8 +133,6 @@ class Excuses:
         # Many correct programs exit with 1 or with a stack trace, but none aborts or panics.
         if STOPPING in end.during and end.signal not in ABORTS and not life.reports:
             return f"a graceful stop ended it with {end.how}"
-        if TIME_SKIP in end.during and not (life.reports or life.fatal):
-            return "skipped time may have looked like a stall to its watchdog"
         had_oom_kills = any(facts.get("oom_kills") for _, facts in self._seen("oom"))
         if OOM in end.during and (end.signal is SIGKILL or had_oom_kills):
             return "the oom fault made it run out of memory"

@@ -82,8 +82,8 @@ class Tally:
         self._with_unknown_calls: set[str] = set()
         self._unconfirmed: dict[str, str] = {}
         """By node: the kind of an unconfirmed fault during which it crashed."""
-        self._scripts: dict[str, str] = {}
-        """By node: the script that may or may not have been meant to make it exit in order."""
+        self._unstated: dict[str, str] = {}
+        """By node: how it exited, if only the user can say whether it was meant to."""
         self._unflushed: list[str] = []
         self._mentions: dict[str, str] = {}
         """By node: a line that only mentions a crash."""
@@ -133,9 +133,8 @@ class Tally:
             if found and unconfirmed:
                 self._unconfirmed[node] = unconfirmed
                 return False
-            scripts = life.end.faults(SCRIPT) if life.end and life.end.code == 0 else []
-            if found and scripts and not life.reports:
-                self._scripts[node] = scripts[0]
+            if found and (how := _may_be_meant(life)):
+                self._unstated[node] = how
                 return False
             self._counts[node] += len(found) + life.report_count - len(life.reports)
             told = self._findings.setdefault(node, [])
@@ -215,7 +214,7 @@ class Tally:
         doubts = {
             Cause.UNSUPPORTED: self._after_unknown_calls,
             Cause.INCOMPLETE: self._gaps or self._unconfirmed,
-            Cause.UNSTATED: self._scripts,
+            Cause.UNSTATED: self._unstated,
         }
         otherwise = Verdict.UNKNOWN if any(doubts.values()) else Verdict.VALID
         return CheckResult(
@@ -245,6 +244,7 @@ class Tally:
             f"{node} crashed while the fault {kind} may have been active"
             for node, kind in self._unconfirmed.items()
         ]
+        parts += [f"{node} ended with {how}" for node, how in self._unstated.items()]
         summary = "; ".join(parts) or f"no crash in {counted(len(self._counts), 'log')}"
         if errors := sum(group["count"] for group in survived):
             summary += (
@@ -280,10 +280,10 @@ class Tally:
             )
         if self._unconfirmed:
             hints.append("the node did not confirm that fault; faults.jsonl has the error")
-        if self._scripts:
+        if self._unstated:
             hints.append(
-                "if that fault is meant to stop the node, call self.system.stop(node) in it, or "
-                "add 0 to harmless_exit_codes; otherwise the exit is a crash"
+                "if that exit is intended, as by a watchdog or by your script, add its code to "
+                "harmless_exit_codes; otherwise it is a crash"
             )
         if self._unflushed:
             hints.append(
@@ -297,6 +297,17 @@ class Tally:
                 f"{next(iter(self._services))}/log in the run directory"
             )
         return "; ".join(hints) or None
+
+
+def _may_be_meant(life: Life) -> str | None:
+    """Say how a process ended, if labrys may have made a correct one end so."""
+    if (end := life.end) is None or life.reports or is_always_bug(life):
+        return None
+    if end.code == 0 and (scripts := end.faults(SCRIPT)):
+        return f"{end.how} during the fault {scripts[0]}"
+    if TIME_SKIP in end.during and not life.fatal:
+        return f"{end.how} right after time was skipped"
+    return None
 
 
 def is_always_bug(life: Life) -> bool:

@@ -117,6 +117,8 @@ LEFT = ended(2, "own-fault:membership")
         ([ended(134, "set-up")], ["a.c:1: Assertion `x' failed.", ended(134, "set-up")], {}),
         ([ended(KILL, "oom")], [ended(KILL)], {"faults": fault("oom", {"oom_kills": 1})}),
         ([ended(KILL, "own-fault:x")], [ended(134, "own-fault:x")], {}),
+        ([ended(KILL, "own-fault:x", "script:x")], [ended(1, "own-fault:x", "script:x")], {}),
+        ([ended(1, "graceful-stop")], [ended(ABRT, "graceful-stop")], {}),
         ([GO_CRASH, LEFT], [GO_CRASH, ended(2)], {"harmless": ["no room"]}),
         ([GO_CRASH, LEFT], [GO_CRASH.replace("room", "log"), LEFT], {"harmless": ["no room"]}),
         ([ended(BUS, life=2)], [ended(BUS, life=1)], {"faults": fault("disk", ERRORS)}),
@@ -328,6 +330,15 @@ def test_the_verdict_names_a_service_that_failed_beside_the_nodes():
 def test_the_last_lines_of_a_log_come_with_the_reason_above_them(log, reasons):
     lines = log.split("\n")
     assert last_words(lines, 3) == [*reasons, *lines[-3:]]
+
+
+@pytest.mark.parametrize(("code", "during"), [(3, ["time-skip"]), (0, ["own-fault:x", "script:x"])])
+def test_an_exit_that_labrys_may_have_caused_is_a_question(code, during):
+    result = check(ended(code, *during))
+    assert (result.verdict, result.cause) == (Verdict.UNKNOWN, "unstated")
+    assert "harmless_exit_codes" in result.hint
+    assert check(ended(code, *during), harmless_exit_codes=[code]).verdict is Verdict.VALID
+    assert check(ended(SEGV, *during)).verdict is Verdict.INVALID
 
 
 @pytest.mark.parametrize("during", [(), ("time-skip",)])
