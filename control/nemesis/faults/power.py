@@ -9,6 +9,8 @@ reset to what survives. The undo starts the database on that.
 import random
 import shlex
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from functools import partial
 from typing import Any, ClassVar
 
 import msgspec
@@ -180,21 +182,14 @@ class Power(CrashFault):
 
         on_nodes(self.env.nodes, prepare)
         if not backend_of(self.env.name).is_simulated:
-            self._install_gates()
+            with suppress(MachineError):  # Without a compiler, the disks see no sync or syncfs.
+                on_nodes(self.env.nodes, partial(self._install_gate, shim.build_gate()))
 
-    def _install_gates(self) -> None:
-        """Let the disks see `sync` and `syncfs`, if this machine can build a program for them."""
-        try:
-            program = shim.build_gate()
-        except MachineError:
-            return
-
-        def install(node: str) -> None:
-            self.env.upload(node, {GATE: program})
-            path = shlex.quote(f"{self.env.home(node)}/{GATE}")
-            self.env.run(node, f"chmod +x {path} && {path} true || rm {path}")
-
-        on_nodes(self.env.nodes, install)
+    def _install_gate(self, program: bytes, node: str) -> None:
+        """Install it, unless the node has another kind of processor."""
+        self.env.upload(node, {GATE: program})
+        path = shlex.quote(f"{self.env.home(node)}/{GATE}")
+        self.env.run(node, f"chmod +x {path} && {path} true || rm {path}")
 
     def begin(self) -> None:
         """Make the data durable that was written before the test began."""

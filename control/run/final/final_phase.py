@@ -5,6 +5,7 @@ Commands and the pytest fixture both end in this way.
 
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
+from functools import partial
 from typing import Any, NamedTuple
 
 import msgspec
@@ -86,19 +87,12 @@ def final_phase(
     """
     end_states: EndStates = {}
     timers: dict[str, Any] = {}
-
-    def restart() -> bool:
-        writes = clients.recap().after_heal().last_write_ns if clients else {}
-        restarted = [] if stop.is_set() else nodes.restart_after_disk_errors(timeouts, writes)
-        if restarted:
-            journal.say(f"restarted {', '.join(restarted)}: no service since disk errors")
-        return bool(restarted)
-
+    restart = partial(_restart, nodes, clients, timeouts, stop, journal)
     has_recovered = _recover(nodes, timeouts, journal, restart)
     if has_recovered:
         with journal.step("final phase", seconds_as="final_s"):
             failed_before = clients.failed_count() if clients else 0
-            after = clients and _read(nodes, clients, timeouts, stop, journal, restart)
+            after = clients and _read(nodes, clients, timeouts, stop, journal)
             if preloaded.written and nodes.failure() is None and not stop.is_set():
                 journal.log_step("reading the preloaded keys")
                 with _waiting_for(nodes):
@@ -134,13 +128,17 @@ def _recover(
     return has_recovered
 
 
+def _restart(
+    nodes: HealedNodes, clients: FinalClients | None, limits: Timeouts, stop: Stop, journal: Journal
+) -> bool:
+    writes = clients.recap().after_heal().last_write_ns if clients else {}
+    if restarted := not stop.is_set() and nodes.restart_after_disk_errors(limits, writes):
+        journal.say(f"restarted {', '.join(restarted)}: no service since disk errors")
+    return bool(restarted)
+
+
 def _read(
-    nodes: HealedNodes,
-    clients: FinalClients,
-    timeouts: Timeouts,
-    stop: Stop,
-    journal: Journal,
-    restart: Callable[[], bool],
+    nodes: HealedNodes, clients: FinalClients, timeouts: Timeouts, stop: Stop, journal: Journal
 ) -> AfterHeal | None:
     """Do the final reads and writes, and return what `FinalReads.read` returns."""
     clients.mark(FINAL, PHASE)
@@ -149,7 +147,7 @@ def _read(
         clients.interpreter,
         recorded=clients.recorded,
         clock_ns=clients.clock_ns,
-        aside=_aside(nodes, clients, stop, journal, restart),
+        aside=_aside(nodes, clients, timeouts, stop, journal),
         is_scripted=clients.is_scripted,
         recap=clients.recap,
     )
@@ -170,11 +168,7 @@ def _look_for_deadlock(nodes: HealedNodes, clients: FinalClients, stop: Stop) ->
 
 
 def _aside(
-    nodes: HealedNodes,
-    clients: FinalClients,
-    stop: Stop,
-    journal: Journal,
-    restart: Callable[[], bool],
+    nodes: HealedNodes, clients: FinalClients, timeouts: Timeouts, stop: Stop, journal: Journal
 ) -> Aside:
     def remark(one: Remark) -> None:
         clients.mark(one.as_value(), LOG)
@@ -185,6 +179,7 @@ def _aside(
             clients.scenario, clients.clock_ns, clients.sleep, remark, stop.is_set, journal.say
         )
         patience.begin(Awaited.RECOVERY)
+    restart = partial(_restart, nodes, clients, timeouts, stop, journal)
     return Aside(clients.unrecorded, patience, nodes.restarts, restart, remark, journal.say)
 
 

@@ -7,7 +7,7 @@ from typing import Final
 from labrys.checkers.history import MAIN
 from labrys.checkers.op import Op, OpType
 from labrys.control.clients.router import Router
-from labrys.control.clients.spacing import Silence, Spaced
+from labrys.control.clients.spacing import Spaced
 from labrys.control.judging.rules.remarks import Awaited
 from labrys.control.nemesis.events import commands
 from labrys.control.nemesis.timing.owed import (
@@ -159,8 +159,7 @@ class MainPhase:
         )
         both = scenario.timing.generator(scenario, self._deployment.nemesis, progress)
         if scenario.progress_within_s and not spec.is_listed:
-            silence = Silence(self._recording.is_write, spec.op_timeout, spec.concurrency)
-            both = Spaced(both, silence)
+            both = Spaced(both, self._recording.is_write, round(spec.op_timeout * 1e9))
         if (owed := self._owed()) is not None:
             rest = partial(Overtime, length_ns=0) if spec.regression else None
             return WithOwedFaults(both, owed, rest)
