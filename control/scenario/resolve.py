@@ -50,6 +50,7 @@ from labrys.control.systems.registry import (
     fetch,
     find_system,
     find_workload,
+    required_drivers,
 )
 from labrys.control.systems.roles.stack import classes_of
 from labrys.control.systems.user_code import file_names
@@ -309,8 +310,9 @@ def _default_workload(spec: Spec, system: type[ProcessSystem]) -> str:
 def fetch_for(spec: Spec) -> None:
     """Download what the system of a test needs, in each of its versions. Raises MachineError.
 
-    For simulated containers these are their images, which raises UsageError too.
+    For simulated containers these are their images. That and a missing driver raise UsageError.
     """
+    required_drivers(spec.system)
     scenario = Scenario.of(spec)
     if scenario.backend.simulates_containers:
         contents.begin_command()

@@ -1,7 +1,9 @@
 """Finds systems and workloads by name, including those in users' files."""
 
+import sys
 from collections.abc import Iterator, Mapping
 from importlib import import_module
+from importlib.util import find_spec
 from typing import Any, Final, NamedTuple
 
 from labrys.checkers.models.model import Model
@@ -24,6 +26,7 @@ from labrys.workloads.workload import Workload
 
 SIMULATED: Final = RAFTKV
 """The system that is simulated inside labrys, with its invariants; others run as programs."""
+_BUILT_IN: Final = "labrys.control.systems.builtin"
 
 
 class _Systems(Mapping[str, type[ProcessSystem]]):
@@ -35,9 +38,7 @@ class _Systems(Mapping[str, type[ProcessSystem]]):
 
     def __getitem__(self, name: str) -> type[ProcessSystem]:
         inside = self._classes[name]
-        found: type[ProcessSystem] = getattr(
-            import_module(f"labrys.control.systems.builtin.{name}"), inside
-        )
+        found: type[ProcessSystem] = getattr(import_module(f"{_BUILT_IN}.{name}"), inside)
         return found
 
     def __iter__(self) -> Iterator[str]:
@@ -66,6 +67,17 @@ SYSTEMS: Final = _Systems(
     dqlite="Dqlite",
     maelstrom="Maelstrom",
 )
+
+_DRIVERS: Final = {
+    "galera": "pymysql",
+    "mongodb": "pymongo",
+    "mysql": "pymysql",
+    "patroni": "pg8000",
+    "postgres": "pg8000",
+    "rabbitmq": "amqp",
+    "zookeeper": "kazoo",
+}
+"""The packages of the extra `databases`, by the systems whose clients import them."""
 
 
 class _Operation(NamedTuple):
@@ -127,6 +139,25 @@ def clients_may_block(system: str, workload: Workload[Any]) -> bool:
 def _built_in(name: str) -> type[ProcessSystem]:
     check_choice("system", name, SYSTEMS, where="Role", list_all=True)
     return SYSTEMS[name]
+
+
+def required_drivers(name: str) -> set[str]:
+    """Return the drivers of the built-in systems that a system is, extends or has as roles.
+
+    Raises UsageError if one is not installed. Checking a stored run needs none.
+    """
+    system = find_system(name)
+    modules = {
+        base.__module__ for part in (system, *classes_of(system).values()) for base in part.__mro__
+    }
+    used = [each for each in _DRIVERS if f"{_BUILT_IN}.{each}" in modules]
+    for each in used:
+        if find_spec(driver := _DRIVERS[each]) is None:
+            raise UsageError(
+                f"{each} needs the driver {driver}; install it with: {sys.executable} -m pip "
+                f"install {driver} (or install labrys with its extra `databases`)"
+            )
+    return {_DRIVERS[each] for each in used}
 
 
 def fetch(name: str, env: str, options: Mapping[str, Any]) -> None:

@@ -18,6 +18,8 @@ _LABRYS: Final = "labrys"
 _WHOSE: Final = "control container"
 _PARTS: Final = ("node", "checkers", "workloads", "control")
 _BESIDE: Final = ("docker", "docs")
+_UNUSED: Final = re.compile(r"extra == .(?!databases)")
+"""The extras of labrys that the container does not need."""
 _WHEEL: Final = "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
 
 
@@ -39,9 +41,9 @@ def _with_requirements(names: Iterable[str]) -> list[metadata.Distribution]:
             continue
         if package.name not in found:
             found[package.name] = package
-            # Of other packages, an extra counts if it is installed: nothing says who asked for it.
+            # An extra counts if it is installed: nothing says who asked for it.
             lines = package.requires or ()
-            lines = [line for line in lines if package.name != _LABRYS or "extra ==" not in line]
+            lines = [line for line in lines if package.name != _LABRYS or not _UNUSED.search(line)]
             waiting += [re.split(r"[^\w.-]", line)[0] for line in lines if not _is_for_tools(line)]
     return sorted(found.values(), key=lambda package: package.name)
 

@@ -6,7 +6,7 @@ docs/databases.md has the findings.
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
-from typing import Any, ClassVar, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from labrys.control.base.choices import check_choice
 from labrys.control.environments.base import on_nodes
@@ -19,6 +19,9 @@ from labrys.control.systems.limits import HasLimits
 from labrys.control.systems.process_system import Access, Option
 from labrys.workloads.client import DefiniteError, IndefiniteError
 from labrys.workloads.store import Consistency
+
+if TYPE_CHECKING:
+    from labrys.control.systems.builtin.mongodb_client import MongoDbClient
 
 _REPLICA_SET: Final = "labrys"
 _READ_CONCERNS: Final = ("linearizable", "majority", "local")
@@ -88,8 +91,10 @@ class MongoDb(PackagedSystem, HasLimits):
         """Return the directory of the data."""
         return f"{self.home(node)}/data"
 
-    def client(self, node: str, access: Access) -> MongoDbClient:
+    def client(self, node: str, access: Access) -> "MongoDbClient":
         """Return a client that asks the server of this node for the primary."""
+        from labrys.control.systems.builtin.mongodb_client import MongoDbClient  # imports bson
+
         client = MongoDbClient(
             self.endpoint(node),
             access.timeout_s,
@@ -106,7 +111,7 @@ class MongoDb(PackagedSystem, HasLimits):
         Then flush all files, for a power failure would hit a server that is only seconds old.
         """
 
-        def write(client: MongoDbClient) -> str | None:
+        def write(client: "MongoDbClient") -> str | None:
             try:
                 members = client.admin(replSetGetStatus=1)["members"]
             except Refusal as error:
@@ -144,6 +149,7 @@ class MongoDb(PackagedSystem, HasLimits):
 
     def _said(self, node: str, field: str, **command: int) -> Any:
         """Return a field of the answer to a command; None without one."""
+
         try:
             with closing(self.client(node, Access(_HEALTH_TIMEOUT_S))) as client:
                 return client.admin(**command).get(field)

@@ -29,7 +29,7 @@ from labrys.control.spec.compose.model import files_of
 from labrys.control.spec.project import secret_options
 from labrys.control.spec.spec import Spec
 from labrys.control.store.provenance.record import read_at_load
-from labrys.control.systems.registry import find_system
+from labrys.control.systems.registry import find_system, required_drivers
 from labrys.control.systems.roles.stack import images_of
 from labrys.control.systems.user_code import file_names
 
@@ -198,6 +198,7 @@ def needs_of(specs: Sequence[Spec], given: Collection[str], read: Collection[str
     The user has set the variables `given`, and loading the tests has `read` some variables.
     """
     files = _python_files(specs)
+    drivers = {driver for spec in specs for driver in required_drivers(spec.system)}
     trial, sources = try_out(specs), Sources(files)
     composed = sorted({file for spec in specs for file in files_of(spec.compose)})
     started = {str((s.compose, s.services, s.without)): s for s in specs if s.compose}.values()
@@ -206,7 +207,7 @@ def needs_of(specs: Sequence[Spec], given: Collection[str], read: Collection[str
     used = {Path(os.path.realpath(file)) for file in (*named, *filter(os.path.isfile, loaded))}
     python = packages_for(
         used | trial.files | Sources(_python_files(trial.failed)).likely_programs(),
-        sources.imported | (sources.likely_modules() if trial.doubts else set()),
+        drivers | sources.imported | (sources.likely_modules() if trial.doubts else set()),
     )
     packages = [_labrys(), *python.origins]
     programs = programs_for(python.other_files)
