@@ -13,7 +13,7 @@ from labrys.control.systems.registry import SYSTEMS, required_drivers
 PROJECT = tomllib.loads(Path(__file__).parents[3].joinpath("pyproject.toml").read_text())["project"]
 DRIVERS = {re.split(r"\W", line)[0] for line in PROJECT["optional-dependencies"]["databases"]}
 WITHOUT_DRIVERS = f"import sys; sys.modules.update(dict.fromkeys({[*DRIVERS, 'bson']}))\n"
-COMMAND = "from labrys.control.commands.cli import main; main()"
+COMMAND = "from labrys.control.cli.main import main; main()"
 SHOP = """
 from labrys.system import ProcessSystem, Role
 

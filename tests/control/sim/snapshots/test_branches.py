@@ -20,7 +20,7 @@ from tests.control.systems.needs import needs_package_of
 from tests.whole_runs import eventually, labrys
 
 from labrys.control.base.interruption import Interruption
-from labrys.control.base.temporary import _COMMAND, _folders
+from labrys.control.base.temporary import _COMMAND, folders_for
 from labrys.control.experiments.replay.replay import compared
 from labrys.control.run.branches.branches import Branches
 
@@ -103,7 +103,7 @@ def test_a_branch_that_does_not_end_leaves_nothing_behind(tmp_path, how):
         outcome = played(spec, tmp_path, branches, interruption, watch=watch)
         assert (branches.set_ups, branches.count) == (1, 0)
         eventually(lambda: not kernels(), "the end of the saved processes")
-    assert [folder for folder in _folders(_COMMAND) if "set-up" in folder.name] == []
+    assert [folder for folder in folders_for("*", _COMMAND) if "set-up" in folder.name] == []
     assert outcome.results.interrupted == (how != "dies")
     if how == "dies":
         assert compared(played(spec, tmp_path).run, outcome.run).startswith("identical")
