@@ -323,22 +323,16 @@ def _judged_again(
 
     scenario = stored_scenario(spec, results)
     main = judge.main_checker(scenario, results.model)
-    by_evidence = (
-        partial(judge.judge_test, scenario, main, run.history_with_calls())
-        if run.is_of_cluster
-        else partial(
-            judge.judge_run,
-            scenario,
-            run.stored_history(),
-            losses=read_losses(run.ledger),
-            roles=read_roles(run.path),
-            say=partial(click.echo, err=True),
-        )
-    )
     recorded = recorded_in(results.checkers, has_ended=results.verdict is not None)
     if recorded.operations is None:
         recorded = recorded._replace(operations=counted_operations(results.checkers))
-    checkers = by_evidence(
+    checkers = judge.judge_run(
+        scenario,
+        run.history_with_calls() if run.is_of_cluster else run.stored_history(),
+        of_script=main if run.is_of_cluster else None,
+        losses=read_losses(run.ledger),
+        roles=read_roles(run.path),
+        say=partial(click.echo, err=True),
         faults=read_ledger(run.ledger),
         logs=logs_with_progress(run, partial(click.echo, err=True)),
         service_logs=run.service_logs(),

@@ -91,14 +91,14 @@ class Judging:
         history: History | LongHistory
         if of_script is None:
             history = stored_history(unmasked(directory.path / HISTORY))
-            roles = read_roles(directory.path)
-            of_history = partial(
-                judge.judge_run, scenario, history, roles=roles, say=self._journal.say
-            )
         else:
             history = directory.history_with_calls()
-            of_history = partial(judge.judge_test, scenario, of_script, history)
-        checkers = of_history(
+        checkers = judge.judge_run(
+            scenario,
+            history,
+            of_script=of_script,
+            roles=read_roles(directory.path),
+            say=self._journal.say,
             budget=self.limits(),
             recorded=Recorded(cut_short=ending.cut_short, standstills=ending.standstills),
             faults=faults,

@@ -38,9 +38,8 @@ def history_of(run):
 
 def scripted(run, spec=SPEC, **more):
     main = judge.main_checker(spec)
-    return judge.judge_test(
-        spec, main, history_of(run), logs={}, budget=Limits(), faults=run.faults, **more
-    )
+    given = {"logs": {}, "end_states": {}, "budget": Limits(), "faults": run.faults} | more
+    return judge.judge_run(spec, history_of(run), of_script=main, **given)
 
 
 def all_results():
