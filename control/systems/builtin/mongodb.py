@@ -11,8 +11,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 from labrys.control.base.choices import check_choice
 from labrys.control.environments.base import on_nodes
 from labrys.control.errors import UsageError
-from labrys.control.systems.builtin.mongodb_client import MongoDbClient
-from labrys.control.systems.builtin.mongodb_wire import Refusal
 from labrys.control.systems.health import stored_write_problem
 from labrys.control.systems.install.packaged import SHARES_FILES, PackagedSystem
 from labrys.control.systems.limits import HasLimits
@@ -110,6 +108,7 @@ class MongoDb(PackagedSystem, HasLimits):
 
         Then flush all files, for a power failure would hit a server that is only seconds old.
         """
+        from labrys.control.systems.builtin.mongodb_wire import Refusal
 
         def write(client: "MongoDbClient") -> str | None:
             try:
@@ -149,6 +148,7 @@ class MongoDb(PackagedSystem, HasLimits):
 
     def _said(self, node: str, field: str, **command: int) -> Any:
         """Return a field of the answer to a command; None without one."""
+        from labrys.control.systems.builtin.mongodb_wire import Refusal
 
         try:
             with closing(self.client(node, Access(_HEALTH_TIMEOUT_S))) as client:

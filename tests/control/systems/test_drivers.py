@@ -22,6 +22,7 @@ class Shop(ProcessSystem):
     db = Role("postgres")
     app = Role()
     def command(self, node): return ["true"]
+    def client(self, node, access): return object()
 """
 
 

@@ -168,11 +168,11 @@ def test_files_that_have_changed_do_not_keep_the_stored_results(tmp_path, capsys
 def test_masked_values_do_not_keep_an_outdated_result_about_the_run(tmp_path, capsys):
     spec = resolve({"env": "sim", "system": str(SYSTEM), "seed": 1})
     run = stored(tmp_path / "run", spec, drawn(random.Random(1))[0], "password=DUMMY-1\n")
-    results = run.read_results()
+    results = json.loads(run.results.read_text())
     today = checked(run, capsys)["evidence"]
     for name, verdict in {"evidence": "valid", "logs": "unknown"}.items():
         results["checkers"][name]["verdict"] = verdict
-    run.write_results(results)
+    run.results.write_text(json.dumps(results))
     again = checked(run, capsys)
     assert (today, again["evidence"], again["logs"]) == ("unknown", "unknown", "unknown")
 
