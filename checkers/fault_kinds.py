@@ -49,6 +49,8 @@ class FaultKind(msgspec.Struct, frozen=True):
     # Where it can be injected.
     is_in_all: bool = True
     """Whether `--faults all` and hunts include it, if the system and the environment allow it."""
+    needs_setting: bool = False
+    """Whether it has an option without a default, so that `--faults all` can only mention it."""
     needs_router: bool = False
     """Whether it works only on messages that labrys carries itself."""
     needs_signals: bool = False
@@ -329,6 +331,7 @@ _ROWS: Final = (
         "an upgrade",
         Instructions("upgrade {who}, one node at a time"),
         ends_process=True,
+        needs_setting=True,
         needs_signals=True,
         stays_in_role=True,
     ),
@@ -403,6 +406,19 @@ KINDS: Final[Mapping[str, FaultKind]] = {row.name: row for row in _ROWS}
 
 ALL: Final = [row.name for row in _ROWS if row.is_in_all]
 """What `--faults all` means, before the system and the environment have left some out."""
+
+OF_ENVIRONMENTS: Final = tuple(row.name for row in _ROWS if not row.needs_router)
+"""The kinds that an environment can offer for any system."""
+
+ROUTINE: Final = tuple(row.name for row in _ROWS if row.is_routine)
+"""The kinds that are a part of normal operation."""
+
+PASSING_FAILURES: Final = tuple(
+    row.name
+    for row in _ROWS
+    if row.is_in_all and not (row.is_routine or row.is_permanent or row.needs_setting)
+)
+"""The failures that come to an end, and that labrys can inject without being told how."""
 
 RANKED: Final = tuple(
     name for _, name in sorted((row.cause_rank, row.name) for row in _ROWS if row.cause_rank)

@@ -41,7 +41,7 @@ def _one_of(values: Callable[[click.Context], Iterable[str]]) -> Complete:
 
 def faults(ctx: click.Context, param: click.Parameter, begun: str) -> list[str]:
     """Complete the last kind of fault in a list with commas."""
-    from labrys.control.nemesis.nemesis import KINDS
+    from labrys.checkers.fault_kinds import KINDS
 
     before, comma, last = begun.rpartition(",")
     return [before + comma + kind for kind in (*KINDS, "all") if kind.startswith(last)]

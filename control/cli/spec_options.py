@@ -84,7 +84,8 @@ _OPTIONS: Final = (
         "--faults",
         shell_complete=completion.faults,
         metavar="KIND[:CHOICE+...],...",
-        help="Faults to inject, e.g. partition,kill or all. This is Jepsen's nemesis. labrys "
+        help="Faults to inject, e.g. partition,kill. all means every kind that the environment "
+        "supports and the system survives. This is Jepsen's nemesis. labrys "
         "doctor --faults lists the kinds. To limit the targets of a kind, write e.g. "
         "kill:all+leader. To set other options, pass a YAML mapping.",
     ),

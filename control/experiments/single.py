@@ -9,6 +9,7 @@ from typing import Any
 import click
 import msgspec
 
+from labrys.checkers.fault_kinds import ALL, fault_kind
 from labrys.checkers.history import MAIN, PHASE
 from labrys.checkers.op import Op, OpType
 from labrys.control.base.interruption import Interruption
@@ -16,7 +17,7 @@ from labrys.control.environments import registry as environments
 from labrys.control.environments.backends import DOCKER, Backend, backend_of
 from labrys.control.errors import UsageError
 from labrys.control.judging.failures.conclusion import conclusion
-from labrys.control.nemesis.nemesis import ALL, assert_possible, possible
+from labrys.control.nemesis.nemesis import assert_possible, possible
 from labrys.control.report.terminal import failed_set_up, text
 from labrys.control.report.terminal.progress import Heartbeat, without_routine
 from labrys.control.run.heal.leftovers import remove_leftovers
@@ -25,10 +26,12 @@ from labrys.control.scenario.rerun import rerun_command
 from labrys.control.scenario.resolve import fetch_for
 from labrys.control.scenario.scenario import Scenario
 from labrys.control.scenario.timing import fault_options
+from labrys.control.sim.native import requirements
 from labrys.control.spec.compose.file import cluster_of
 from labrys.control.spec.spec import Spec
 from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
+from labrys.control.systems.registry import faults_in_file_of
 from labrys.control.systems.roles.stack import images_of
 from labrys.control.systems.user_code.file_names import short_name
 
@@ -145,14 +148,40 @@ def without_impossible(spec: Spec, say: Callable[[str], None]) -> Spec:
     if spec.faults != ALL:
         assert_possible(fault_options(spec), spec.env, spec.system)
         return spec
-    here = possible(spec.fault_kinds, spec.env)[1] | _seen_to_fail(spec, say)
-    system = Scenario.of(spec).deployed_system
-    reasons = possible(spec.fault_kinds, spec.env, spec.system, system)[1] | here
+    return with_possible(spec, say)
+
+
+def with_possible(spec: Spec, say: Callable[[str], None]) -> Spec:
+    """Keep the built-in faults that work here and that the system survives, and name the others."""
+    scenario = Scenario.of(spec)
+    if scenario.backend.is_simulated:
+        here = _not_simulated(scenario)
+    else:
+        here = possible(spec.fault_kinds, spec.env)[1] | _seen_to_fail(spec, say)
+    reasons = possible(spec.fault_kinds, spec.env, spec.system, scenario.deployed_system)[1] | here
+    own = faults_in_file_of(spec.system)
+    reasons |= {kind: "name it to inject it" for kind in spec.fault_kinds if kind in own}
     for kind, reason in reasons.items():
-        what = f"--env {spec.env}" if kind in here else f"--system {short_name(spec.system)}"
-        say(f"--faults all: left out {kind}, which does not work with {what}: {reason}")
+        if kind in own:
+            why = "is the system's own fault"
+        elif kind in here:
+            why = f"does not work with --env {spec.env}"
+        elif fault_kind(kind).needs_setting:
+            why = "needs a setting"
+        else:
+            why = f"does not work with --system {short_name(spec.system)}"
+        say(f"--faults all: left out {kind}, which {why}: {reason}")
     kinds = [kind for kind in spec.fault_kinds if kind not in reasons]
     return msgspec.structs.replace(spec, faults=kinds)
+
+
+def _not_simulated(scenario: Scenario) -> dict[str, str]:
+    """Return why the simulator for this system lacks some faults on this machine."""
+    backend, kinds = scenario.backend, scenario.spec.fault_kinds
+    reasons = {kind: why for kind, why in backend.refused_faults.items() if kind in kinds}
+    if backend.runs_programs and (why := requirements.obstacle()):
+        reasons |= {kind: why for kind in kinds if fault_kind(kind).needs_signals}
+    return reasons
 
 
 def _seen_to_fail(spec: Spec, say: Callable[[str], None]) -> dict[str, str]:

@@ -7,8 +7,8 @@ from labrys.checkers.promises.promise import Kind, Promise
 from labrys.checkers.run.coverage import Demands, Repetition
 from labrys.control.nemesis.events.events import FILE, asked
 from labrys.control.nemesis.faults.answers import Answers
-from labrys.control.nemesis.nemesis import KINDS
 from labrys.control.nemesis.network.rule_fault import RuleFault
+from labrys.control.nemesis.registry import PACKAGES
 from labrys.control.nemesis.timing.moves.moves import UNFLUSHED
 from labrys.control.scenario.timing import fault_options
 from labrys.control.spec.spec import Spec
@@ -38,7 +38,7 @@ def demands_of(spec: Spec, promise: Promise | None) -> Demands:
 
 
 def _is_between_nodes(kind: str) -> bool:
-    return kind in KINDS and issubclass(KINDS[kind], RuleFault) and kind != Answers.kind
+    return kind in PACKAGES and issubclass(PACKAGES[kind], RuleFault) and kind != Answers.kind
 
 
 def _repetition(spec: Spec) -> Repetition:

@@ -15,12 +15,13 @@ from typing import Final
 
 import msgspec
 
+from labrys.checkers.fault_kinds import OF_ENVIRONMENTS
 from labrys.control.base.fingerprint import fingerprint
 from labrys.control.environments.backends import backend_of
 from labrys.control.environments.scripts import search_path
 from labrys.control.errors import LabrysError
 from labrys.control.nemesis.ledger import GATES
-from labrys.control.nemesis.nemesis import PACKAGES, possible
+from labrys.control.nemesis.nemesis import possible
 from labrys.control.run.fault_trial import try_faults
 from labrys.control.store.run_directory import write_atomically
 from labrys.control.systems.install import packages
@@ -40,8 +41,8 @@ def obstacles_of_faults(env: str, hosts: Sequence[str]) -> Mapping[str, str | No
     """Return the same as `try_faults`. The same trial also tries the gates."""
     if backend_of(env).uses_hosts:  # labrys would not notice if they had changed.
         return try_faults(env, hosts)
-    found = _obstacles(env, [*PACKAGES, *[GATES] * backend_of(env).has_gates])
-    return {kind: found[kind] for kind in PACKAGES}
+    found = _obstacles(env, [*OF_ENVIRONMENTS, *[GATES] * backend_of(env).has_gates])
+    return {kind: found[kind] for kind in OF_ENVIRONMENTS}
 
 
 def obstacle_of_gates(env: str) -> str | None:

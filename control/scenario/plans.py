@@ -14,7 +14,7 @@ from labrys.control.base.secrets.masking import MARK
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.events.events import FILE
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.nemesis.nemesis import KINDS, PACKAGES
+from labrys.control.nemesis.registry import PACKAGES
 from labrys.control.nemesis.timing.fault_plan import faults_of
 from labrys.control.nemesis.timing.moves import moves
 from labrys.control.nemesis.timing.moves.marks import number_of
@@ -77,9 +77,8 @@ def read_operations(given: str, runs_dir: Path) -> list[dict[str, Any]]:
 
 def faults_in(run: RunDirectory) -> list[PlannedFault]:
     """Return the planned faults of a run. Raises UsageError like `read_history`."""
-    packages = KINDS if run.has_spec else PACKAGES
-    starts = {package.start_f: kind for kind, package in packages.items()}
-    stops = {package.stop_f: kind for kind, package in packages.items()}
+    starts = {package.start_f: kind for kind, package in PACKAGES.items()}
+    stops = {package.stop_f: kind for kind, package in PACKAGES.items()}
     for kind in unchecked_spec_of(run).fault_kinds if run.has_spec else ():
         # It may be one of the system's file, which need not be executed for this.
         starts.setdefault(f"start-{kind}", kind)

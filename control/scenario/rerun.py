@@ -5,11 +5,9 @@ from typing import Final
 
 import msgspec
 
+from labrys.checkers.fault_kinds import ALL
 from labrys.control.base.secrets.masking import Masker, with_labels
 from labrys.control.environments.backends import backend_of
-from labrys.control.nemesis.nemesis import (
-    ALL,
-)
 from labrys.control.scenario import roles as _roles
 from labrys.control.spec.compose import model as compose_model
 from labrys.control.spec.faults_notation import faults_notation

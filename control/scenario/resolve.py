@@ -7,6 +7,7 @@ from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers.fault_kinds import ALL, OF_ENVIRONMENTS
 from labrys.control.base.choices import check_choice
 from labrys.control.base.node_names import by_role
 from labrys.control.base.secrets.variables import watch_lookups
@@ -19,13 +20,8 @@ from labrys.control.environments.docker.containers.isolation import print_once
 from labrys.control.errors import UsageError
 from labrys.control.migrations.specs import without_read_only
 from labrys.control.nemesis.faults.upgrade import Upgrade
-from labrys.control.nemesis.nemesis import (
-    ALL,
-    PACKAGES,
-    assert_supported,
-    packages_for,
-    parse_faults,
-)
+from labrys.control.nemesis.nemesis import assert_supported, parse_faults
+from labrys.control.nemesis.registry import PACKAGES, packages_for
 from labrys.control.nemesis.targets.within_role import class_for, role_for, upgraded_option
 from labrys.control.nemesis.timing.moves.moves import kinds_of
 from labrys.control.scenario import placement
@@ -184,7 +180,7 @@ def resolve(fields: Mapping[str, Any]) -> Spec:
     for kind in sorted(system.survives_faults or ()):
         check_choice("fault", kind, packages, where=f"{system.__name__}: survives_faults")
     for kind in spec.variation_faults or ():
-        check_choice("built-in fault", kind, PACKAGES, where="--variation-faults")
+        check_choice("built-in fault", kind, OF_ENVIRONMENTS, where="--variation-faults")
     for name, role in getattr(system, "roles", {}).items() if spec.roles else ():
         for kind in role.faults or ():
             check_choice("fault", kind, packages, where=f"{system.__name__}: role {name}: faults")
@@ -194,10 +190,11 @@ def resolve(fields: Mapping[str, Any]) -> Spec:
         )
         if kind in spec.fault_kinds[:place]:
             raise UsageError(f"--faults: {kind!r} is listed twice; name each kind once")
+        if spec.faults == ALL:  # Unsupported kinds are left out and reported later.
+            continue
         if why := conflict_of(faults_in_file_of(spec.system).get(kind), workload.needs):
             raise UsageError(f"--faults {kind}: {why}; choose another --workload")
-        if spec.faults != ALL:  # of `all`, unsupported ones are left out and reported
-            assert_supported(kind, _given(spec, kind), spec.system, system)
+        assert_supported(kind, _given(spec, kind), spec.system, system)
     parsed = system.parse_options(spec.system_options)
     given = {name: parsed[name] for name in spec.system_options}
     spec = msgspec.structs.replace(spec, system_options=given)

@@ -13,8 +13,9 @@ from labrys.control.clients.router import is_stateless
 from labrys.control.environments.backends import Backend, backend_for
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.nemesis import build_packages, packages_for
+from labrys.control.nemesis.nemesis import build_packages
 from labrys.control.nemesis.package import FaultPackage
+from labrys.control.nemesis.registry import packages_for
 from labrys.control.scenario import set_up
 from labrys.control.scenario.timing import Timing, fault_options, timing_of
 from labrys.control.spec.compose import contents

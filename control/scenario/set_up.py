@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from labrys.control.nemesis.faults.age import Age
-from labrys.control.nemesis.nemesis import PACKAGES
+from labrys.control.nemesis.registry import PACKAGES
 from labrys.control.nemesis.targets.nodes import needs_leader
 from labrys.control.scenario.timing import fault_options, interrupts_first_start
 from labrys.workloads.booleans import as_boolean

@@ -7,12 +7,10 @@ from typing import Any
 
 import msgspec
 
+from labrys.checkers.fault_kinds import KINDS
 from labrys.control.base.choices import check_choice
 from labrys.control.base.stored_file import is_stored_run
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.nemesis import (
-    KINDS,
-)
 from labrys.control.nemesis.timing.moves.moves import Move
 from labrys.control.scenario import placement
 from labrys.control.spec.duration import parse_duration

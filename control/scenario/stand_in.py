@@ -14,7 +14,8 @@ from typing import Any, Final
 import msgspec
 
 from labrys.control.base.stored_file import read_stored
-from labrys.control.nemesis.nemesis import PACKAGES, parse_faults
+from labrys.control.nemesis.nemesis import parse_faults
+from labrys.control.nemesis.registry import PACKAGES
 from labrys.control.nemesis.timing.moves.moves import Move
 from labrys.control.scenario.resolve import resolve
 from labrys.control.scenario.timing import fault_options

@@ -27,9 +27,9 @@ from labrys.control.nemesis.nemesis import (
     assert_can_cut,
     assert_supported,
     needs_of,
-    packages_for,
     parse_faults,
 )
+from labrys.control.nemesis.registry import packages_for
 from labrys.control.nemesis.targets.target_words import role_in, words_in
 from labrys.control.nemesis.timing import pivots
 from labrys.control.nemesis.timing.episodes.application import ApplicationRounds

@@ -10,9 +10,10 @@ from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers.fault_kinds import ALL
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.aimed import TargetedFault
-from labrys.control.nemesis.nemesis import ALL, PACKAGES
+from labrys.control.nemesis.registry import PACKAGES
 from labrys.control.spec.yaml_file import in_one_line, yaml_value
 
 _OPTIONS_OF_WORDS: Final = ("targets", "modes", "at")

@@ -1,6 +1,6 @@
 """Stored histories name the operations of each fault, and a replay finds the faults by name."""
 
-from labrys.control.nemesis.nemesis import KINDS
+from labrys.control.nemesis.registry import PACKAGES
 
 RELEASED = {
     "answers": ("start-losing-answers", "stop-losing-answers"),
@@ -29,4 +29,4 @@ RELEASED = {
 
 
 def test_faults_start_and_stop_with_their_released_operations():
-    assert {kind: (KINDS[kind].start_f, KINDS[kind].stop_f) for kind in RELEASED} == RELEASED
+    assert {kind: (PACKAGES[kind].start_f, PACKAGES[kind].stop_f) for kind in RELEASED} == RELEASED

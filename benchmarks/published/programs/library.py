@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, ClassVar
 
-from labrys.control.nemesis.nemesis import PACKAGES
+from labrys.checkers.fault_kinds import ALL
 from labrys.system import (
     JsonClient,
     PackagedSystem,
@@ -21,7 +21,7 @@ HERE = Path(__file__).parent
 
 def faults_except(*kinds: str) -> list[str]:
     """Return a value for `survives_faults` that every version of labrys accepts."""
-    return [kind for kind in PACKAGES if kind not in kinds]
+    return [kind for kind in ALL if kind not in kinds]
 
 
 class Library(ProcessSystem):

@@ -8,13 +8,13 @@ from collections.abc import Iterator, Sequence
 import click
 import msgspec
 
-from labrys.checkers.fault_kinds import fault_kind
+from labrys.checkers.fault_kinds import OF_ENVIRONMENTS, fault_kind
 from labrys.control.cli.doctor.machine import asked_for
 from labrys.control.environments import registry as environments
 from labrys.control.environments.backends import LOCAL, backend_of
 from labrys.control.nemesis.disks import layer
-from labrys.control.nemesis.nemesis import KINDS, PACKAGES
 from labrys.control.nemesis.network.rule_fault import RuleFault
+from labrys.control.nemesis.registry import PACKAGES
 from labrys.control.run.fault_trial import NODES, try_faults
 
 __all__ = ["NODES", "Row", "print_table", "table"]
@@ -41,7 +41,8 @@ def table(names: Sequence[str], hosts: Sequence[str] = ()) -> list[Row]:
         return [*_of_messages()]
     found = {name: try_faults(name, hosts) for name in names}
     rows = []
-    for kind, package in PACKAGES.items():
+    for kind in OF_ENVIRONMENTS:
+        package = PACKAGES[kind]
         mechanism, undo = package.mechanism, package.undo_description
         if only.is_simulated:
             mechanism = fault_kind(kind).simulated_mechanism or mechanism
@@ -55,12 +56,12 @@ def _of_messages() -> Iterator[Row]:
     """Yield the faults that programs written for Maelstrom can have, as real processes."""
     from labrys.control.systems.builtin.maelstrom import Maelstrom
 
-    for kind, package in KINDS.items():
+    for kind, package in PACKAGES.items():
         is_offered = package.is_offered(LOCAL.env) and layer.NEED not in package.needs
         if not is_offered or package.refusal(Maelstrom, {}) is not None:
             continue
         words = package.mechanism, package.evidence, package.undo_description
-        if issubclass(package, RuleFault) and kind in PACKAGES:
+        if issubclass(package, RuleFault) and kind in OF_ENVIRONMENTS:
             words = "a rule of the router", "messages affected", "removing the rule"
         why = environments.obstacle(LOCAL.env) or package.obstacle(LOCAL.env)
         yield Row(kind, *words, {LOCAL.env: why})
@@ -93,7 +94,7 @@ def print_table(what: str | None, hosts: Sequence[str] = (), *, as_json: bool) -
                     click.echo(f"{name}: {', '.join(kinds)}: {reason}")
     lacks = any(
         reason is not None
-        and KINDS[row.fault].is_offered(name)
+        and PACKAGES[row.fault].is_offered(name)
         and row.fault not in backend_of(name).refused_faults
         for row in rows
         for name, reason in row.environments.items()

@@ -12,13 +12,14 @@ from pathlib import Path
 import click
 import msgspec
 
+from labrys.checkers.fault_kinds import OF_ENVIRONMENTS
 from labrys.control.base.choices import check_choice
 from labrys.control.base.host.cores import usable_cores
 from labrys.control.environments import registry as environments
 from labrys.control.environments.backends import DOCKER, LOCAL, NETNS, SIM, SSH, backend_of
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.nemesis import shim
-from labrys.control.nemesis.nemesis import PACKAGES
+from labrys.control.nemesis.registry import PACKAGES
 
 _ON_THIS_MACHINE = (NETNS.env, DOCKER.env)
 """The environments that are checked without being asked for."""
@@ -85,7 +86,7 @@ def _try_docker(*, quiet: bool, as_json: bool) -> int:
         except MachineError as error:
             place = Fact(DOCKER.env, False, str(error))
     if place.ok:
-        kinds = [kind for kind, package in PACKAGES.items() if package.is_offered(DOCKER.env)]
+        kinds = [kind for kind in OF_ENVIRONMENTS if PACKAGES[kind].is_offered(DOCKER.env)]
         kinds = [kind for kind in kinds if kind not in DOCKER.refused_faults]
         obstacles = try_faults(DOCKER.env, kinds=kinds[:1] if quiet else kinds)
         by_reason: dict[str | None, list[str]] = {}

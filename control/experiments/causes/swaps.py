@@ -14,8 +14,8 @@ from labrys.control.base.node_names import role_of
 from labrys.control.experiments.causes.strikes import Strike
 from labrys.control.experiments.regression.survivable import fair_options, survivable_kinds
 from labrys.control.nemesis.events import events
-from labrys.control.nemesis.nemesis import packages_for
 from labrys.control.nemesis.network import grudge
+from labrys.control.nemesis.registry import packages_for
 from labrys.control.nemesis.timing.moves import moves
 from labrys.control.nemesis.timing.moves.moves import Move
 from labrys.control.nemesis.timing.planned_fault import PlannedFault

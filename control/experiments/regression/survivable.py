@@ -5,11 +5,12 @@ from collections.abc import Collection
 from contextlib import suppress
 from typing import Any, Final
 
-from labrys.checkers.fault_kinds import USUAL, fault_kind
+from labrys.checkers.fault_kinds import ALL, PASSING_FAILURES, USUAL, fault_kind
 from labrys.control.environments.backends import SIM
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.disks import fuse, volume
-from labrys.control.nemesis.nemesis import ALL, packages_for, possible
+from labrys.control.nemesis.nemesis import possible
+from labrys.control.nemesis.registry import packages_for
 from labrys.control.scenario.scenario import Scenario
 from labrys.control.scenario.spec_file import read_project_defaults
 from labrys.control.sim.native import requirements
@@ -37,7 +38,7 @@ def promised_kinds(spec: Spec) -> list[str]:
     listed = _of_project()
     named = scenario.system.survives_faults if listed is None else listed
     # Rarer kinds are added only if the system or its project lists them.
-    by_default = [*USUAL, *(kind for kind in ALL if kind in (named or ()))]
+    by_default = [*USUAL, *(kind for kind in PASSING_FAILURES if kind in (named or ()))]
     stated = by_default if spec.variation_faults is None else spec.variation_faults
     wanted = [kind for kind in dict.fromkeys(stated) if listed is None or kind in listed]
     kinds = possible(wanted, SIM.env, spec.system, scenario.deployed_system)[0]

@@ -25,7 +25,7 @@ from labrys.control.experiments.causes.swaps import swaps_of
 from labrys.control.experiments.listed import with_clients
 from labrys.control.experiments.regression.survivable import fair_options, survivable_kinds
 from labrys.control.nemesis.events import event_options, events
-from labrys.control.nemesis.nemesis import packages_for
+from labrys.control.nemesis.registry import packages_for
 from labrys.control.nemesis.timing import pivots
 from labrys.control.nemesis.timing.moves import checks, moves
 from labrys.control.nemesis.timing.moves.moves import Move

@@ -25,7 +25,7 @@ from labrys.control.experiments.shrinking.leaders import Leaders, raftkv_roles
 from labrys.control.experiments.shrinking.size import counted_operations
 from labrys.control.experiments.sightings import Sighting
 from labrys.control.nemesis.ledger import read_ledger, read_losses
-from labrys.control.nemesis.nemesis import KINDS
+from labrys.control.nemesis.registry import PACKAGES
 from labrys.control.nemesis.timing.moves.marks import number_of
 from labrys.control.report.labels import error_text, one_line, value_text
 from labrys.control.store.files.roles import read_roles
@@ -120,8 +120,8 @@ def _faults(history: History, losses: Sequence[PowerLoss], leaders: Leaders) -> 
     def with_leaders(text: str, time_ns: int, fault: int | None = None) -> str:
         return f"{text}, while {leading}" if (leading := leaders.before(time_ns, fault)) else text
 
-    kinds = {package.start_f: kind for kind, package in KINDS.items()}
-    ends = {package.stop_f: kind for kind, package in KINDS.items()}
+    kinds = {package.start_f: kind for kind, package in PACKAGES.items()}
+    ends = {package.stop_f: kind for kind, package in PACKAGES.items()}
     is_completion, began_ns = False, 0
     for op in history.ops:
         if op.process != NEMESIS:

@@ -3,13 +3,15 @@
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
+from labrys.checkers.fault_kinds import PASSING_FAILURES
 from labrys.control.errors import UsageError
 from labrys.control.hunt.strategies.subject import (
     only_by_name,
     users_kinds,
     wanted_kinds,
 )
-from labrys.control.nemesis.nemesis import ALL, packages_for, possible
+from labrys.control.nemesis.nemesis import possible
+from labrys.control.nemesis.registry import packages_for
 from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 from labrys.control.systems.process_system import ProcessSystem
@@ -60,7 +62,7 @@ def lines(spec: Spec, *, chooses_faults: bool) -> list[str]:
     own = [kind for kind in users_kinds(spec) if kind not in only_by_name(spec)]
     if all(
         packages[kind].nodes_min > spec.nodes
-        for kind in possible([*ALL, *own], spec.env, spec.system, system)[0]
+        for kind in possible([*PASSING_FAILURES, *own], spec.env, spec.system, system)[0]
     ):
         raise UsageError(
             f"{name}: survives_faults has no fault that a hunt can inject here; add one, such as "

@@ -8,10 +8,10 @@ import math
 from collections.abc import Callable, Collection, Mapping
 from typing import Final, NamedTuple
 
+from labrys.checkers.fault_kinds import KINDS
 from labrys.control.hunt.strategies.draw import NOT_TO_CLIENTS, WORKLOAD_OPTIONS, Draw, Fields
 from labrys.control.hunt.strategies.subject import AGE, Has, Subject
 from labrys.control.nemesis.disks import fuse
-from labrys.control.nemesis.nemesis import KINDS
 from labrys.control.nemesis.timing.episodes.episode_load import OVERLOAD_CLIENTS, USUAL_CLIENTS
 from labrys.control.scenario.timing import APPLICATION
 from labrys.control.systems.registry import workloads_for

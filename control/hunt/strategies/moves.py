@@ -8,9 +8,9 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
+from labrys.checkers.fault_kinds import KINDS, ROUTINE
 from labrys.control.hunt.strategies.draw import WORKLOAD_OPTIONS, Choices, Draw, Fields
-from labrys.control.hunt.strategies.subject import ROUTINE, Has, Subject
-from labrys.control.nemesis.nemesis import KINDS
+from labrys.control.hunt.strategies.subject import Has, Subject
 from labrys.control.nemesis.package import deal
 from labrys.control.nemesis.timing.moves import checks, moves
 from labrys.control.systems.registry import operation_of

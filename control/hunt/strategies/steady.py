@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from labrys.control.hunt.strategies.draw import WORKLOAD_OPTIONS, Draw, Fields
 from labrys.control.hunt.strategies.subject import Has
-from labrys.control.nemesis.nemesis import KINDS
+from labrys.control.nemesis.registry import PACKAGES
 from labrys.control.nemesis.timing.schedule import Timetable
 from labrys.control.systems.aim import Aim
 
@@ -134,9 +134,9 @@ def _with_time_for_each(
 
 
 def _narrowed(kind: str, rng: random.Random, nodes: int) -> dict[str, Any]:
-    if kind not in KINDS:  # one of the system's own
+    if kind not in PACKAGES:  # one of the system's own
         return {}
-    package = KINDS[kind]
+    package = PACKAGES[kind]
     every = getattr(package.options_type(), package.choices)
     # With fewer than three nodes there is no minority.
     if every is None or nodes < 3 or rng.random() >= NARROWED:

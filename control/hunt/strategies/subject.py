@@ -5,14 +5,15 @@ from enum import Flag, auto
 from functools import cached_property
 from typing import Any, Final
 
+from labrys.checkers.fault_kinds import ALL, KINDS
 from labrys.checkers.promises.promise import Kind
 from labrys.control.base.node_names import NO_ROLE
 from labrys.control.environments.backends import AUTO, SIM, backend_for, backend_of
 from labrys.control.nemesis.events import event_options, events
 from labrys.control.nemesis.faults.answers import Answers
 from labrys.control.nemesis.faults.own import OwnFault
-from labrys.control.nemesis.faults.silence import Silence
-from labrys.control.nemesis.nemesis import ALL, KINDS, packages_for, possible
+from labrys.control.nemesis.nemesis import possible
+from labrys.control.nemesis.registry import packages_for
 from labrys.control.nemesis.timing import pivots
 from labrys.control.scenario.scenario import Scenario
 from labrys.control.scenario.timing import APPLICATION, CLUSTER, is_under_load
@@ -34,8 +35,6 @@ from labrys.workloads.promises.workload import PromiseWorkload
 NODES: Final = 3
 """The size of a cluster in most seeds."""
 RESTART, AGE = "restart", "age"
-ROUTINE: Final = (RESTART, AGE, "fragment")
-"""The kinds of faults that are ordinary events rather than failures, like a system's own."""
 UNDER_LOAD: Final = "at: maintenance"
 """In `Subject.flags`, this says that all faults wait for maintenance."""
 NO_GATES: Final = "no gates"
@@ -261,8 +260,8 @@ class Subject:
     def failures(self, nodes: int | None = None) -> list[str]:
         """Return the allowed kinds that are failures and come to an end, if there are any."""
         kinds = self.kinds(nodes)
-        others = (*ROUTINE, Silence.kind)
-        return [kind for kind in kinds if kind in KINDS and kind not in others] or kinds
+        rows = (KINDS[kind] for kind in kinds if kind in KINDS)
+        return [row.name for row in rows if not (row.is_routine or row.is_permanent)] or kinds
 
     @cached_property
     def _kinds(self) -> list[str]:
@@ -283,12 +282,14 @@ def wanted_kinds(spec: Spec) -> list[str]:
     """Return the kinds of faults that a hunt injects by default, where they are possible."""
     packages = packages_for(spec.system)
     own = [kind for kind in packages if kind not in KINDS]
-    answers = [Answers.kind] if Scenario.of(spec).backend.has_network else []
     # On real nodes, a correct program's own timeout can outlast the wait for its recovery.
-    silence = [Silence.kind] if answers and is_simulated(spec) else []
-    kinds = dict.fromkeys([*ALL, *answers, *silence, *ROUTINE, *own])
+    usual = [
+        kind
+        for kind in ALL
+        if not KINDS[kind].needs_setting and (is_simulated(spec) or not KINDS[kind].is_permanent)
+    ]
     left_out = only_by_name(spec)
-    return [kind for kind in kinds if kind in packages and kind not in left_out]
+    return [kind for kind in (*usual, *own) if kind not in left_out]
 
 
 def only_by_name(spec: Spec) -> list[str]:

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from labrys.control.environments.base import Environment
 from labrys.control.nemesis.ledger import in_force, read_ledger
-from labrys.control.nemesis.nemesis import NEWER, PACKAGES
+from labrys.control.nemesis.registry import RESERVED
 from labrys.control.scenario.scenario import Scenario
 from labrys.control.scenario.stored import spec_of
 from labrys.control.store.run_directory import RunDirectory
@@ -18,7 +18,7 @@ def undo_own(run: RunDirectory, env: Environment) -> Callable[[str], None]:
     Only faults in the system's file need that: labrys' own end with the processes and rules that it
     removes anyway.
     """
-    kinds = {event.kind for event in in_force(read_ledger(run.ledger))} - (PACKAGES.keys() - NEWER)
+    kinds = {event.kind for event in in_force(read_ledger(run.ledger))} - RESERVED
     if not kinds:
         return lambda node: None
     spec = spec_of(run)

@@ -9,7 +9,7 @@ import pytest
 
 from labrys.control.environments import backends as table
 from labrys.control.nemesis.events.events import EVENTS
-from labrys.control.nemesis.nemesis import PACKAGES
+from labrys.control.nemesis.registry import PACKAGES
 from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 

@@ -11,12 +11,13 @@ from pathlib import Path
 import pytest
 import yaml
 
+from labrys.checkers.fault_kinds import ALL
 from labrys.checkers.verdict import Verdict
+from labrys.control.environments.backends import SIM_RAFTKV
 from labrys.control.experiments.unfinished import unfinished_runs
 from labrys.control.hunt import command
 from labrys.control.hunt.tally import Tally
 from labrys.control.hunt.trial import Hunted, Trial
-from labrys.control.nemesis.nemesis import ALL
 from labrys.control.scenario.resolve import resolve
 from labrys.control.store import new_run
 from labrys.node.probes import Probe
@@ -152,7 +153,7 @@ def test_all_kinds_of_faults_can_be_hunted_with(tmp_path: Path) -> None:
     done = hunt(tmp_path, "--faults", "all", "--seeds", "1", "--seed", "1")
     assert done.returncode in (0, 3), done.stdout + done.stderr
     assert "without" not in done.stdout
-    assert ",".join(ALL) in done.stdout
+    assert ",".join(kind for kind in ALL if kind not in SIM_RAFTKV.refused_faults) in done.stdout
 
 
 @pytest.mark.parametrize(

@@ -208,6 +208,7 @@ def test_a_hunt_on_real_nodes_chooses_faults_unless_it_is_told_not_to(
     given, has_faults, monkeypatch
 ):
     monkeypatch.setattr(command, "without_impossible", lambda spec, say: spec)
+    monkeypatch.setattr(command, "with_possible", lambda spec, say: spec)
     monkeypatch.setattr(command, "possible", lambda kinds, *_: (kinds, {}))
     fields = {"env": "netns", "system": CARDS, "seed": 1, **given}
     trial = Trial(resolve(fields), partial(vary, asked_for=fields))

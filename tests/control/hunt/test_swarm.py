@@ -3,12 +3,11 @@
 import msgspec
 import pytest
 
+from labrys.checkers.fault_kinds import ALL, ROUTINE
 from labrys.control.environments.backends import SIM_RAFTKV
 from labrys.control.hunt.strategies.draw import WORKLOAD_OPTIONS
 from labrys.control.hunt.strategies.steady import NODES, OPERATIONS_MAX, TIMES
-from labrys.control.hunt.strategies.subject import ROUTINE
 from labrys.control.hunt.swarm import vary
-from labrys.control.nemesis.nemesis import PACKAGES
 from labrys.control.nemesis.timing.schedule import Rounds, Timetable
 from labrys.control.scenario.resolve import resolve
 from labrys.control.scenario.scenario import Scenario
@@ -79,7 +78,7 @@ def test_only_a_few_seeds_can_lose_old_data_and_the_files_of_the_set_up():
 def test_every_choice_comes_up_and_can_be_run() -> None:
     drawn = [vary(PLAIN, seed, ()) for seed in range(300)]
     assert {spec.nodes for spec in drawn} == {*NODES}
-    assert {kind for spec in drawn for kind in spec.fault_kinds} == {*PACKAGES} - {
+    assert {kind for spec in drawn for kind in spec.fault_kinds} == {*ALL} - {
         *SIM_RAFTKV.refused_faults,
         *ROUTINE,
     }

@@ -17,8 +17,9 @@ from labrys.control.judging.demands import demands_of
 from labrys.control.nemesis.events.waiting import WaitingFault
 from labrys.control.nemesis.faults.own import package_of
 from labrys.control.nemesis.ledger import Ledger, read_ledger
-from labrys.control.nemesis.nemesis import Nemesis, packages_for, parse_faults
+from labrys.control.nemesis.nemesis import Nemesis, parse_faults
 from labrys.control.nemesis.package import Outcome
+from labrys.control.nemesis.registry import packages_for
 from labrys.control.scenario.resolve import resolve
 from labrys.control.systems.user_code.own_fault import Fault
 

@@ -14,8 +14,9 @@ from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.control.environments.process import State
 from labrys.control.nemesis.faults.own import package_of
 from labrys.control.nemesis.ledger import Ledger
-from labrys.control.nemesis.nemesis import PACKAGES, Nemesis, build_packages
+from labrys.control.nemesis.nemesis import Nemesis, build_packages
 from labrys.control.nemesis.package import KEPT_DOWN
+from labrys.control.nemesis.registry import PACKAGES
 from labrys.control.systems.user_code.own_fault import Fault
 
 PLANS: dict[str, dict[str, Any]] = {

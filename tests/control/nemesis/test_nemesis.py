@@ -23,13 +23,8 @@ from labrys.control.nemesis.faults.kill import Kill
 from labrys.control.nemesis.faults.partition import GROUPS
 from labrys.control.nemesis.faults.pause import Pause
 from labrys.control.nemesis.ledger import Ledger, in_force, read_ledger
-from labrys.control.nemesis.nemesis import (
-    PACKAGES,
-    Nemesis,
-    assert_possible,
-    build_packages,
-    parse_faults,
-)
+from labrys.control.nemesis.nemesis import Nemesis, assert_possible, build_packages, parse_faults
+from labrys.control.nemesis.registry import PACKAGES
 from labrys.control.nemesis.targets.nodes import TARGETS
 from labrys.control.nemesis.timing.schedule import Timetable
 from labrys.workloads import generator as gen

@@ -12,7 +12,8 @@ from labrys.control.environments.process import State
 from labrys.control.errors import ClusterError, UsageError
 from labrys.control.nemesis.faults.own import package_of
 from labrys.control.nemesis.ledger import Ledger
-from labrys.control.nemesis.nemesis import assert_possible, build_packages, packages_for
+from labrys.control.nemesis.nemesis import assert_possible, build_packages
+from labrys.control.nemesis.registry import packages_for
 from labrys.control.run.heal.own_faults import undo_own
 from labrys.control.scenario.resolve import resolve
 from labrys.control.store.new_run import create_run

@@ -8,10 +8,10 @@ from typing import Any
 import msgspec
 import pytest
 
+from labrys.checkers.fault_kinds import ALL
 from labrys.control.cli.spec_options import spec_fields
 from labrys.control.cli.test import test as command_of_test
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.nemesis import ALL
 from labrys.control.nemesis.timing.planned_fault import PlannedFault
 from labrys.control.scenario.plans import read_operations
 from labrys.control.scenario.rerun import rerun_command

@@ -10,8 +10,9 @@ from typing import Any, Final
 
 import pytest
 
+from labrys.checkers.fault_kinds import ALL
 from labrys.control.environments.backends import SIM_RAFTKV
-from labrys.control.nemesis.nemesis import PACKAGES
+from labrys.control.nemesis.registry import PACKAGES
 from labrys.control.report.data.build import report_data
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.store.run_files import read_run
@@ -41,7 +42,7 @@ for seed in map(int, sys.argv[2:]):
 
 def _begin(folder: Path, hash_seed: str, seeds: range) -> "subprocess.Popen[bytes]":
     folder.mkdir()
-    kinds = ",".join(kind for kind in PACKAGES if kind not in SIM_RAFTKV.refused_faults)
+    kinds = ",".join(kind for kind in ALL if kind not in SIM_RAFTKV.refused_faults)
     return subprocess.Popen(
         [sys.executable, "-c", _MANY, kinds, *map(str, seeds)],
         cwd=folder,

@@ -7,6 +7,7 @@ import pytest
 from tests.control.nemesis.nemesis_fakes import LimitedEnvironment
 from tests.whole_runs import labrys
 
+from labrys.checkers.fault_kinds import OF_ENVIRONMENTS
 from labrys.control.cli.doctor import fault_support
 from labrys.control.cli.doctor.fault_support import Row
 from labrys.control.environments import registry as environments
@@ -17,7 +18,7 @@ from labrys.control.nemesis.faults.delay import Delay
 from labrys.control.nemesis.faults.disk import Disk
 from labrys.control.nemesis.faults.power import Power
 from labrys.control.nemesis.faults.reset import Reset
-from labrys.control.nemesis.nemesis import PACKAGES
+from labrys.control.nemesis.registry import PACKAGES
 
 ONLY_SIMULATED = ("age", "fragment")
 
@@ -58,7 +59,7 @@ def test_every_fault_is_tried_and_told_with_what_it_takes(
 ) -> None:
     assert fault_support.print_table("docker", as_json=False) == 0
     lines = printed(capsys)
-    rows = [[kind, "NO" if kind in ONLY_SIMULATED else "yes"] for kind in PACKAGES]
+    rows = [[kind, "NO" if kind in ONLY_SIMULATED else "yes"] for kind in OF_ENVIRONMENTS]
     assert [line.split()[:2] for line in lines[1 : -len(ONLY_SIMULATED)]] == rows
     assert env.is_gone
     for package in PACKAGES.values():
@@ -87,13 +88,13 @@ def test_environment_that_is_not_there_says_why_once_for_all_its_faults(
 ) -> None:
     monkeypatch.setattr(environments, "obstacle", lambda name: "docker: no engine answers")
     assert fault_support.print_table("docker", as_json=False) == 4
-    assert printed(capsys)[-1] == f"docker: {', '.join(PACKAGES)}: docker: no engine answers"
+    assert printed(capsys)[-1] == f"docker: {', '.join(OF_ENVIRONMENTS)}: docker: no engine answers"
 
 
 def test_the_simulation_needs_no_trying(capsys: pytest.CaptureFixture[str]) -> None:
     assert fault_support.print_table("sim", as_json=False) == 0
-    lines = printed(capsys)[1 : 1 + len(PACKAGES)]
-    assert [line.split()[:2] for line in lines] == [[kind, "yes"] for kind in PACKAGES]
+    lines = printed(capsys)[1 : 1 + len(OF_ENVIRONMENTS)]
+    assert [line.split()[:2] for line in lines] == [[kind, "yes"] for kind in OF_ENVIRONMENTS]
     assert not any("iptables" in line for line in lines)
 
 
@@ -103,7 +104,7 @@ def test_namespaces_can_do_every_fault_but_run_out_of_memory() -> None:
     rows = [msgspec.json.decode(line, type=Row) for line in done.stdout.splitlines()]
     # They were not made for it, so this machine lacks nothing.
     assert done.returncode == 0, done.stdout + done.stderr
-    assert [row.fault for row in rows] == list(PACKAGES)
+    assert [row.fault for row in rows] == list(OF_ENVIRONMENTS)
     cannot = {row.fault: row.environments["netns"] for row in rows if row.environments["netns"]}
     assert list(cannot) == ["oom", *ONLY_SIMULATED]
     assert "use --env docker, or --faults kill" in str(cannot["oom"])

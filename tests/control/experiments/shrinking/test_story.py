@@ -11,7 +11,7 @@ from labrys.control.experiments.shrinking.leaders import Leaders, raftkv_roles
 from labrys.control.experiments.shrinking.size import counted_operations
 from labrys.control.experiments.shrinking.story import _faults, _lost_files, _of_interest
 from labrys.control.experiments.sightings import Sighting
-from labrys.control.nemesis.nemesis import PACKAGES
+from labrys.control.nemesis.registry import PACKAGES
 from labrys.control.store.files.roles import RoleChange
 
 

@@ -17,7 +17,8 @@ from labrys.control.errors import ClusterError, UsageError
 from labrys.control.nemesis.disks import fuse, layer
 from labrys.control.nemesis.faults.disk import Disk, DiskOptions
 from labrys.control.nemesis.faults.power import Power, PowerOptions
-from labrys.control.nemesis.nemesis import PACKAGES, needs_of, parse_faults
+from labrys.control.nemesis.nemesis import needs_of, parse_faults
+from labrys.control.nemesis.registry import PACKAGES
 
 real = [pytest.mark.integration(needs=("netns", "fuse"))]
 

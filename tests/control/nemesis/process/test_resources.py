@@ -17,6 +17,7 @@ from tests.control.nemesis.nemesis_fakes import (
     LimitedEnvironment,
 )
 
+from labrys.checkers.fault_kinds import ALL
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.control.environments import netns
 from labrys.control.environments.freeze_gate import Gate
@@ -30,15 +31,9 @@ from labrys.control.nemesis.faults.oom import Oom, OomOptions
 from labrys.control.nemesis.faults.restart_storm import RestartStorm, StormOptions
 from labrys.control.nemesis.faults.slow_cpu import SlowCpu, SlowCpuOptions
 from labrys.control.nemesis.ledger import Ledger, read_ledger
-from labrys.control.nemesis.nemesis import (
-    ALL,
-    PACKAGES,
-    Nemesis,
-    assert_possible,
-    build_packages,
-    parse_faults,
-)
+from labrys.control.nemesis.nemesis import Nemesis, assert_possible, build_packages, parse_faults
 from labrys.control.nemesis.package import Planned
+from labrys.control.nemesis.registry import PACKAGES
 from labrys.control.nemesis.timing.schedule import Rounds, Timetable, schedule_of
 from labrys.control.scenario.resolve import resolve
 
@@ -199,13 +194,18 @@ def test_all_faults_are_those_that_can_be_had_and_the_others_are_told(
     said: list[str] = []
     spec = resolve({"faults": ["all"], "env": "netns", "seed": 1})
     kinds = without_impossible(spec, said.append).fault_kinds
-    assert {*kinds} == {*ALL} - {"oom", "reset"}
+    assert {*kinds} == {*ALL} - {"oom", "reset", "age", "fragment", "upgrade"}
     assert sorted(said) == [
         "--faults all: checking which faults work in this environment",
+        "--faults all: left out age, which does not work with --env netns: only simulated time can "
+        "be skipped; use --env sim",
+        "--faults all: left out fragment, which does not work with --env netns: only the simulator "
+        "can split TCP data; use --env sim",
         "--faults all: left out oom, which does not work with --env netns: this environment "
         "cannot limit the memory of a node; use --env docker, or --faults kill",
         "--faults all: left out reset, which does not work with --env netns: n1: cannot abort "
         "connections",
+        "--faults all: left out upgrade, which needs a setting: RaftKv has no option version",
     ]
     named = resolve({"faults": ["kill", "oom"], "env": "netns", "seed": 1})
     with pytest.raises(UsageError, match="--faults oom: not available with --env netns"):
@@ -218,7 +218,8 @@ def test_an_environment_that_does_not_work_leaves_no_fault_out(
 ) -> None:
     monkeypatch.setattr(command, "_tried", lambda name, hosts: dict.fromkeys(PACKAGES, "full"))
     spec = resolve({"faults": ["all"], "env": "docker", "seed": 1})
-    assert without_impossible(spec, print).fault_kinds == tuple(ALL)
+    kinds = without_impossible(spec, print).fault_kinds
+    assert {*ALL} - {*kinds} == {"age", "fragment", "upgrade"}, "Docker or raftkv never has these"
 
 
 # --- Freezes --------------------------------------------------------------------------------------

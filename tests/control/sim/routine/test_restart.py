@@ -8,7 +8,8 @@ from labrys.control.environments.docker.containers.lives import Lives
 from labrys.control.environments.process import State
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.faults.own import OwnFault
-from labrys.control.nemesis.nemesis import packages_for, parse_faults, possible
+from labrys.control.nemesis.nemesis import parse_faults, possible
+from labrys.control.nemesis.registry import packages_for
 
 NATIVE = pytest.mark.integration(needs="native")
 ENVS = [

@@ -7,8 +7,9 @@ import pytest
 from tests.control.sim.programs.simulated_program import PROGRAM, SimulatedProgram
 from tests.whole_runs import WholeRun
 
+from labrys.checkers.fault_kinds import ALL
 from labrys.control.errors import UsageError
-from labrys.control.nemesis.nemesis import ALL, assert_possible, possible
+from labrys.control.nemesis.nemesis import assert_possible, possible
 from labrys.control.nemesis.network.net import Fragment
 from labrys.control.scenario.resolve import resolve
 from labrys.control.sim.native.guest import NativeGuest
@@ -124,9 +125,9 @@ def test_large_values_need_strings(other):
         resolve({"workload": "read-write", "workload_options": {"values": "large", **other}})
 
 
-def test_every_system_must_survive_fragments_but_all_does_not_include_them():
+def test_every_system_must_survive_fragments_and_all_includes_them():
     assert possible(["fragment", "kill"], "sim", VALUES)[0] == ["fragment"]
-    assert "fragment" not in ALL
+    assert "fragment" in ALL
 
 
 @pytest.mark.parametrize(("env", "system"), [("netns", VALUES), ("ssh", VALUES), ("sim", "raftkv")])

@@ -27,7 +27,7 @@ class MessageOptions(AimedOptions, frozen=True, forbid_unknown_fields=True, kw_o
                 raise UsageError(f"{name}: give at least one value, above 0 and at most {most}")
 
 
-class _MessageFault(AimedRuleFault):
+class MessageFault(AimedRuleFault):
     """Hits some of the messages that peers send to the targets."""
 
     options_type = MessageOptions
@@ -59,27 +59,3 @@ class _MessageFault(AimedRuleFault):
 
     def _rule(self, node: str, plan: Mapping[str, Any]) -> net.Rule:
         return self._rule_type(plan["percent"], plan["within_ms"])
-
-
-class Duplicate(_MessageFault):
-    """Delivers some messages a second time."""
-
-    kind = _net_kind = net.Double.kind
-    start_f = "start-duplicating"
-    stop_f = "stop-duplicating"
-    mechanism = "the router delivers a copy"
-    evidence = "messages delivered twice"
-    _rule_type = net.Double
-    _how = "again,"
-
-
-class Reorder(_MessageFault):
-    """Holds some messages back, so that later ones overtake them."""
-
-    kind = _net_kind = net.Shuffle.kind
-    start_f = "start-reordering"
-    stop_f = "stop-reordering"
-    mechanism = "the router holds messages back"
-    evidence = "messages delivered out of order"
-    _rule_type = net.Shuffle
-    _how = "out of order,"
