@@ -11,7 +11,7 @@ time does not run backwards. Checkers then trust it.
 
 import bisect
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
 from typing import Any, Final, NamedTuple, cast
@@ -70,13 +70,22 @@ class HistoryError(ValueError):
     """A history that cannot be judged: says where it is broken and why.
 
     `position` is the place of the offending event among the events given, counted from 0.
-    `op_index` is the index of the operation that a checker cannot take.
+    `op_index` is the index of the operation that a checker cannot take. If its function is
+    unknown, `functions` are the known ones.
     """
 
-    def __init__(self, message: str, position: int = 0, *, op_index: int | None = None) -> None:
+    def __init__(
+        self,
+        message: str,
+        position: int = 0,
+        *,
+        op_index: int | None = None,
+        functions: Collection[str] = (),
+    ) -> None:
         super().__init__(message)
         self.position = position
         self.op_index = op_index
+        self.functions = tuple(functions)
 
 
 class Operation(msgspec.Struct, frozen=True, gc=False):

@@ -11,7 +11,7 @@ csv, tsv      a table with an event or a whole operation in each row (_table.py)
 
 import re
 import sys
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -96,9 +96,6 @@ def with_line(path: str | Path, form: str, history: History, error: HistoryError
     `history` was read from there, and from the files and with the layout that its readings name.
     """
     index = error.op_index
-    # Before there was that field, models of users could name the op only in this way.
-    if index is None and (named := re.match(r"op (\d+):", str(error))):
-        index = int(named[1])
     if index is None:
         return HistoryError(f"{path}: {error}", error.position)
     position = next(place for place, op in enumerate(history.ops) if op.index == index)
@@ -106,7 +103,7 @@ def with_line(path: str | Path, form: str, history: History, error: HistoryError
     paths = readings.get("joined", [path])
     layout = layout_of(*(readings.get(name, ()) for name in Layout.__struct_fields__))
     number, line = divmod(_arranged(paths, form, layout, False).lines[position], _FILE_LINES)
-    hint = "" if form in FIXED else _about_functions(history, str(error))
+    hint = "" if form in FIXED else _about_functions(history, error.functions)
     return HistoryError(f"{paths[number]}:{line}: {error}{hint}", position, op_index=index)
 
 
@@ -289,15 +286,13 @@ def assert_named(path: str | Path, events: Events, layout: Layout) -> None:
             )
 
 
-def _about_functions(history: History, message: str) -> str:
-    """Return the flags for the functions that a model does not know, if that is its complaint."""
-    _, is_about, listed = message.partition("' is not one of ")
-    known = listed.split(", ")
+def _about_functions(history: History, known: Collection[str]) -> str:
+    """Return the flags for the functions that a model knows by other names."""
     meant = [
         (f, next((one for one in alike if one in known), None))
         for f in sorted({operation.f for operation in history}.difference(known))
         for alike in _FUNCTIONS
-        if is_about and f.lower() in alike
+        if f.lower() in alike
     ]
     flags = Layout(ops=tuple((f, ours) for f, ours in meant if ours is not None)).flags()
     return f"\n  if that is what the file means, add: {flags}" if flags else ""

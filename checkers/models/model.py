@@ -175,6 +175,7 @@ def known_function(operation: Operation, functions: Mapping[str, str]) -> str:
         raise HistoryError(
             f"op {operation.call}: {f!r} is not one of {', '.join(functions)}",
             op_index=operation.call,
+            functions=functions,
         )
     return functions[f]
 

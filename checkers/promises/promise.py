@@ -124,7 +124,10 @@ class Promise(msgspec.Struct, frozen=True):
             problem = f'the value of a successful {method.name} has to be {{"{RETURNED}": ...}}'
         else:
             return method
-        raise HistoryError(f"op {operation.call}: {problem}", op_index=operation.call)
+        known = self.methods if method is None else ()
+        raise HistoryError(
+            f"op {operation.call}: {problem}", op_index=operation.call, functions=known
+        )
 
     def refusal_in(self, end: Op | None) -> str | None:
         """Return the code of a completion if it is a refusal that says something of the object."""

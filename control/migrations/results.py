@@ -1,6 +1,6 @@
 """Gives results of earlier releases the fields that these had only in words."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 import msgspec
@@ -48,6 +48,14 @@ def migrated_outage(stuck: dict[str, Any], liveness: CheckResult | None) -> dict
         doubts.append(_DAMAGED)
     has_client_failed = any(doubt.startswith(_BLAMES_CLIENT) for doubt in doubts)
     return stuck | {"doubts": doubts, "lost": [], "has_client_failed": has_client_failed}
+
+
+def with_reason(headline: str, refused: Iterable[tuple[int, str]]) -> str:
+    """Add to a headline why its operation was `refused`, which once stood only in the data."""
+    for op, reason in refused:
+        if f": {op} " in headline:
+            return f"{headline.replace(f': {op} ', f': op {op} ', 1)}: {reason}"
+    return headline
 
 
 def counted_operations(checkers: Mapping[str, CheckResult]) -> int | None:

@@ -1,6 +1,7 @@
 """Why a run ended as it did, in one sentence."""
 
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
+from labrys.control.migrations.results import with_reason
 from labrys.control.report.data.linearizations import refused
 from labrys.control.report.terminal import failed_set_up
 from labrys.control.store.results import Results
@@ -60,13 +61,8 @@ def deciding_result(results: Results, clearest: Finding | None) -> CheckResult |
 
 
 def _headline(finding: Finding) -> str:
-    """Return the first line of a finding; in runs of old with the reason, which stood elsewhere."""
+    """Return the headline of a finding, with its key."""
     headline = finding.headline
     if finding.key is not None and finding.key not in headline:
         headline = f"key {finding.key}: {headline}"
-    if finding.kind:
-        return headline
-    for op, reason in refused(finding.data):
-        if f": {op} " in headline:
-            return f"{headline.replace(f': {op} ', f': op {op} ', 1)}: {reason}"
-    return headline
+    return headline if finding.kind else with_reason(headline, refused(finding.data))
