@@ -214,7 +214,7 @@ class Scenario:
     @cached_property
     def final_readers(self) -> int:
         """How many workers do the final reads. Most workers of moves are only there for bursts."""
-        is_spare = self.spec.moves is not None and is_stateless(self.workload)
+        is_spare = self.timing.paces_clients and is_stateless(self.workload)
         workers = self.spec.concurrency
         return min(workers, len(self.client_nodes)) if is_spare else workers
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from random import Random
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 import msgspec
 
@@ -74,8 +74,18 @@ _OUTWAITED_S: Final = 10.0
 class FixedTimes:
     """Faults follow a schedule that the seed draws, whatever the cluster does."""
 
+    holds_messages: ClassVar[bool] = False
+    """Whether labrys must be able to hold the messages of the nodes."""
+    paces_clients: ClassVar[bool] = False
+    """Whether the timing says when each client asks, so that most workers are idle."""
+
     def __init__(self, spec: Spec) -> None:
         self.spec = spec
+
+    @property
+    def watched_nodes(self) -> tuple[str, ...]:
+        """The real nodes whose file operations labrys has to see."""
+        return ()
 
     @property
     def length(self) -> str:
@@ -228,6 +238,21 @@ class Moves(FixedTimes):
     It has no generator: `labrys.control.moves` plays the moves.
     """
 
+    holds_messages = paces_clients = True
+
+    @property
+    def are_drawn(self) -> bool:
+        """Whether the seed draws the moves, of which the spec has only the number."""
+        return isinstance(self.spec.moves, int)
+
+    @property
+    def watched_nodes(self) -> tuple[str, ...]:
+        return self.members if self._watches_disks else ()
+
+    @property
+    def _listed(self) -> list[Move]:
+        return self.spec.moves if isinstance(self.spec.moves, list) else []
+
     @property
     def length(self) -> str:
         """See `FixedTimes`."""
@@ -239,9 +264,9 @@ class Moves(FixedTimes):
         return by_role(self.spec.node_names)[self._role]
 
     @property
-    def watches_disks(self) -> bool:
+    def _watches_disks(self) -> bool:
         """Whether a list has to see the file operations of real nodes, which tell their steps."""
-        listed = self.spec.moves if isinstance(self.spec.moves, list) else []
+        listed = self._listed
         if any(move.until_file or move.slow_files for move in listed):
             return True
         has_steps = any(move.until_sent or move.until_heard for move in listed)
@@ -259,8 +284,8 @@ class Moves(FixedTimes):
         Faults that isolate a minority need a role that has one.
         """
         spec, roles = self.spec, by_role(self.spec.node_names)
-        if isinstance(spec.moves, list):
-            return next((move.role for move in spec.moves if move.role), self._largest_role)
+        if not self.are_drawn:
+            return next((move.role for move in self._listed if move.role), self._largest_role)
         needs_minority = not {moves.PARTITION, moves.PAUSE}.isdisjoint(spec.fault_kinds)
         able = [
             role for role in roles if len(roles[role]) >= pivots.NODES_MIN or not needs_minority
@@ -344,7 +369,7 @@ class Moves(FixedTimes):
         if option := checks.decided_option(faults):
             raise UsageError(f"faults: {option}: --moves sets this option itself; leave it out")
         parse_faults(faults, spec.node_names, packages_for(spec.system))
-        listed = spec.moves if isinstance(spec.moves, list) else ()
+        listed = self._listed
         for role in (named := sorted({move.role for move in listed if move.role})):
             check_choice("role", role, spec.roles, where="moves")
         if not named and self._role in self._spared:
@@ -378,7 +403,7 @@ class Moves(FixedTimes):
         backend, system = self._backend, find_system(self.spec.system)
         has_data = backend.simulates_containers or issubclass(system, KeepsData)
         has_disk = layer.NEED in needs_of(self.spec.fault_kinds)
-        has_disk |= backend.is_simulated or isinstance(self.spec.moves, list)
+        has_disk |= backend.is_simulated or not self.are_drawn
         return backend.runs_programs and has_data and has_disk
 
     @property

@@ -8,9 +8,8 @@ from msgspec.structs import replace
 
 from labrys.checkers.fault_kinds import RANKED, fault_kind
 from labrys.control.base.node_names import NO_ROLE, role_of
+from labrys.control.experiments.steps import listed_steps
 from labrys.control.judging.failures import names
-from labrys.control.nemesis.timing.moves import moves
-from labrys.control.nemesis.timing.moves.moves import Move
 from labrys.control.spec.spec import Spec
 
 _LOADS: Final = {
@@ -35,15 +34,9 @@ class Needs(msgspec.Struct, frozen=True):
     def applied_to(self, spec: Spec) -> Spec:
         """Return the variant of a test that lists its faults or its moves, or of its excerpt."""
         spec = replace(spec, seed=self.seed)
-        if not isinstance(spec.moves, list):
-            faults = spec.fault_plan
-            if self.fault is not None and self.excerpt is None:
-                faults = [faults[self.fault]]
-            return replace(spec, fault_plan=[each for each in faults if each.kind in self.kinds])
-        given = spec.faults if isinstance(spec.faults, dict) else {}
-        left = [with_only(self.kinds, move) for move in spec.moves]
-        options = {kind: given.get(kind) or {} for kind in moves.kinds_of(left)}
-        return replace(spec, moves=left, faults=options)
+        if self.fault is not None and self.excerpt is None:
+            spec = replace(spec, fault_plan=[spec.fault_plan[self.fault]])
+        return listed_steps(spec).keeping(self.kinds)
 
 
 class Trigger(NamedTuple):
@@ -128,16 +121,3 @@ class Cause(NamedTuple):
 def _listed(words: Sequence[str], conjunction: str) -> str:
     *others, last = words
     return f"{', '.join(others)} {conjunction} {last}" if others else last
-
-
-def with_only(kinds: Collection[str], move: Move) -> Move:
-    """Return a move without the faults of other kinds."""
-    move = move.with_away([kind for kind in move.away if kind in kinds]).with_commands(kinds)
-    move = replace(move, under=tuple(each for each in move.under if each.kind in kinds))
-    if move.also not in kinds:
-        move = replace(move, also=None)
-    if move.restart and moves.kind_of(move.restart) not in kinds:
-        move = replace(move, restart=None)
-    if moves.kind_of(move.crash or moves.KILL) not in kinds:
-        move = move.without_file_crash()
-    return move

@@ -25,12 +25,11 @@ from labrys.control.experiments.player import with_set_up_of
 from labrys.control.experiments.regression.variations import burst_of, moves_without
 from labrys.control.experiments.runner import Runner, Tried
 from labrys.control.experiments.short_lists import Lead
+from labrys.control.experiments.steps import listed_steps
 from labrys.control.experiments.times import steps_of
 from labrys.control.experiments.work import work_of
 from labrys.control.judging.failures import names
-from labrys.control.nemesis.events.events import is_in_first_start
 from labrys.control.nemesis.timing.moves import moves
-from labrys.control.nemesis.timing.planned_fault import PlannedFault
 from labrys.control.scenario.plans import moves_in
 from labrys.control.scenario.stored import spec_of
 from labrys.control.spec.spec import Spec
@@ -159,7 +158,7 @@ class CauseSearch:
                 raise NoCause(TOO_LONG)
             if self._has_excerpts and (raced := self._raced(self._whole)).has_failed:
                 return self._without_faults(Needs((), self._seed), raced)
-            whole = self._examine(self._control(self._whole, self._seed))
+            whole = self._examine(_control(self._whole, self._seed))
             if whole.has_failed:
                 return self._without_faults(Needs((), self._seed), whole)
             if not whole.has_passed:
@@ -171,7 +170,7 @@ class CauseSearch:
                 raise NoCause("every rerun with fewer faults or another seed missed the failure")
         self._work_max = self._all_work_max
         for seed in self._control_seeds(found):
-            control = self._examine(self._control(found.spec, seed))
+            control = self._examine(_control(found.spec, seed))
             if control.has_failed:
                 return self._without_faults(Needs((), seed), control)
             if not control.has_passed:
@@ -365,20 +364,6 @@ class CauseSearch:
             raise NoCause("a rerun ended with an error")
         return tried
 
-    def _control(self, spec: Spec, seed: int) -> Spec:
-        """Return a test that plans the faults of another, but never injects them.
 
-        labrys sets up and checks a test according to its kinds of faults. For example, it looks for
-        late changes only after faults. The control has to get the same checks.
-        """
-        control = Needs((), seed).applied_to(spec)
-        if isinstance(control.moves, list):
-            return replace(control, faults=spec.faults)
-        last = {fault.kind: _in_main_phase(fault) for fault in spec.fault_plan}
-        too_late = [replace(fault, at_s=control.time_limit + 1) for fault in last.values()]
-        return replace(control, fault_plan=too_late, regression=False)  # which would await them
-
-
-def _in_main_phase(fault: PlannedFault) -> PlannedFault:
-    """Return a fault that keeps to its time, which one in the first start does not."""
-    return replace(fault, plan=None) if is_in_first_start(fault.plan) else fault
+def _control(spec: Spec, seed: int) -> Spec:
+    return listed_steps(replace(spec, seed=seed)).control()

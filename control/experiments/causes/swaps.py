@@ -13,6 +13,7 @@ from labrys.checkers.fault_kinds import USUAL, fault_kind
 from labrys.control.base.node_names import role_of
 from labrys.control.experiments.causes.strikes import Strike
 from labrys.control.experiments.regression.survivable import fair_options, survivable_kinds
+from labrys.control.experiments.steps import with_moves
 from labrys.control.nemesis.events import events
 from labrys.control.nemesis.network import grudge
 from labrys.control.nemesis.registry import packages_for
@@ -54,8 +55,8 @@ def _swaps_of_moves(
 ) -> Iterator[Swap]:
     for other in others:
         listed = [_swapped_move(move, kind, other) for move in played]
-        if kind not in (kinds := moves.kinds_of(listed)):
-            yield Swap(other, (), replace(spec, moves=listed, faults=_with_options(spec, kinds)))
+        if kind not in moves.kinds_of(listed):
+            yield Swap(other, (), with_moves(spec, listed))
 
 
 def _swaps_of_faults(
@@ -179,8 +180,3 @@ def _swapped_move(move: Move, kind: str, other: str) -> Move:
         crash = moves.KILL if move.until_file else None
         move = replace(move, restart=move.restart and moves.KILL, crash=crash)
     return move
-
-
-def _with_options(spec: Spec, kinds: Sequence[str]) -> dict[str, dict[str, Any]]:
-    given = spec.faults if isinstance(spec.faults, dict) else {}
-    return {kind: given.get(kind) or {} for kind in kinds}

@@ -24,6 +24,7 @@ from labrys.control.experiments.causes.strikes import Strike
 from labrys.control.experiments.causes.swaps import swaps_of
 from labrys.control.experiments.listed import with_clients
 from labrys.control.experiments.regression.survivable import fair_options, survivable_kinds
+from labrys.control.experiments.steps import LONG_S, TIME_LIMIT_S, listed_steps
 from labrys.control.nemesis.events import event_options, events
 from labrys.control.nemesis.registry import packages_for
 from labrys.control.nemesis.timing import pivots
@@ -45,21 +46,13 @@ RACING_THREADS: Final = {"stall_every": 100_000, "preempt_every": 10, "cores": 4
 _ORDER: Final = (WIDE, NEAR, WIDE, NEAR, NEAR, NEAR, NEAR, NEAR)
 """This sequence is played again and again, up to `_VARIATIONS_MAX`."""
 _VARIATIONS_MAX: Final = 24
-_STRETCHES: Final = (4, 1, 1, 1, 12, 1)
-"""How much slower the near variations are. A partial fix often just raises a timeout."""
-_REPEATS: Final = (3, 1, 1, 2, 1, 1)
-"""How often they play a list of moves."""
 _ROUNDS: Final = 16
 _CLUSTER_ROUNDS: Final = 8
 _ROUNDS_OF_KIND: Final = 2
 _BURST_ROUNDS: Final = 4
 _MOVES: Final = 24
-_LONG_S: Final = 7.0
-"""A longer fault is not drawn by default, so a wide variation asks for it."""
 _LONG_ROUNDS: Final = 2
 _CLIENTS: Final = 6
-_TIME_LIMIT_S: Final = 300.0
-"""The rounds end a wide variation long before this."""
 _LOADED_S: Final = 10.0
 _LONG_TEXT: Final = 4096
 """If a test writes a longer text, wide variations also write texts beyond larger buffers."""
@@ -85,7 +78,9 @@ def variations_of(spec: Spec) -> Iterator[Spec]:
     turns = {WIDE: count(), NEAR: count()}
     for number, sort in zip(range(1, _VARIATIONS_MAX + 1), cycle(_ORDER), strict=False):
         turn, seeded = next(turns[sort]), replace(spec, seed=(spec.seed or 0) + number)
-        for fields in _wide(seeded, turn) if sort == WIDE else [_near(seeded, turn)]:
+        for fields in (
+            _wide(seeded, turn) if sort == WIDE else [_fields(listed_steps(seeded).near(turn))]
+        ):
             with suppress(UsageError):  # the next choice asks for less
                 varied = resolve(fields)
                 yield varied
@@ -162,31 +157,6 @@ def sort_of(variation: Spec) -> str:
     return NEAR if variation.regression else WIDE
 
 
-def _near(spec: Spec, turn: int) -> _Fields:
-    if isinstance(spec.moves, list):
-        once = [replace(move, until_file=_any_place(move.until_file)) for move in spec.moves]
-        played = once * _REPEATS[turn % len(_REPEATS)]
-        return _fields(replace(spec, moves=played, time_limit=max(spec.time_limit, _TIME_LIMIT_S)))
-    is_short = all(fault.hold_s <= _LONG_S for fault in spec.fault_plan)
-    factor = _STRETCHES[turn % len(_STRETCHES)] if is_short else 1
-    return _fields(
-        replace(
-            spec,
-            time_limit=spec.time_limit * factor,
-            fault_plan=[_stretched(fault, factor) for fault in spec.fault_plan],
-            operations=[replace(op, at_s=op.at_s * factor) for op in spec.operations or ()],
-        )
-    )
-
-
-def _any_place(place: str | None) -> str | None:
-    return place if place in (None, moves.UNFLUSHED) else moves.ANY_PLACE
-
-
-def _stretched(fault: PlannedFault, factor: float) -> PlannedFault:
-    return replace(fault, at_s=fault.at_s * factor, hold_s=fault.hold_s * factor)
-
-
 def _wide(spec: Spec, turn: int) -> Iterator[_Fields]:
     """Yield the choices for a wide variation, the best one first."""
     if any(
@@ -205,7 +175,7 @@ def _without_steps(spec: Spec) -> _Fields:
         "operations": None,
         "moves": None,
         "regression": False,
-        "time_limit": _TIME_LIMIT_S,
+        "time_limit": TIME_LIMIT_S,
     }
 
 
@@ -221,11 +191,11 @@ def _with_new_operations(spec: Spec, turn: int) -> Iterator[_Fields]:
     faults = {kind: _options(spec, kind, turn) for kind in spec.fault_kinds}
     if any(waits := [each.get("at") == [events.MAINTENANCE] for each in faults.values()]):
         # Only a run whose faults all wait for maintenance ends by itself.
-        time_limit_s = _TIME_LIMIT_S if all(waits) else _LOADED_S
+        time_limit_s = TIME_LIMIT_S if all(waits) else _LOADED_S
         rounds = fields | {"rate": _MAINTENANCE_RATE, "time_limit": time_limit_s}
-    elif (longest_s := max(fault.hold_s for fault in spec.fault_plan)) > _LONG_S:
+    elif (longest_s := max(fault.hold_s for fault in spec.fault_plan)) > LONG_S:
         rounds["fault_rounds"] = _LONG_ROUNDS * len(faults)
-        rounds["time_limit"] = _TIME_LIMIT_S + 10 * len(faults) * longest_s
+        rounds["time_limit"] = TIME_LIMIT_S + 10 * len(faults) * longest_s
     elif "age" in faults:
         rounds["fault_rounds"] = len(faults)
     elif max(spec.roles.values(), default=spec.nodes) >= pivots.NODES_MIN:
@@ -287,7 +257,7 @@ def _options(spec: Spec, kind: str, turn: int) -> _Fields:
     faults = [fault for fault in spec.fault_plan if fault.kind == kind]
     plans = [fault.plan for fault in faults if fault.plan]
     options = _as_planned(spec, kind)
-    if (hold_s := max(fault.hold_s for fault in faults)) > _LONG_S:
+    if (hold_s := max(fault.hold_s for fault in faults)) > LONG_S:
         options["hold_s"] = 2 * hold_s
     if not fault_kind(kind).waits_by_default or not plans:
         return options

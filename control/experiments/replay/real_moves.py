@@ -11,7 +11,6 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from labrys.control.experiments.causes.cause import with_only
 from labrys.control.experiments.listed import in_environment, with_clients
 from labrys.control.nemesis.timing.moves.moves import ANY_PLACE, LEADER, UNFLUSHED, Move
 from labrys.control.spec.spec import Spec
@@ -61,7 +60,7 @@ class RealMoves:
 
 def without_faults(test: Spec) -> Spec:
     """Return a test with the operations of these moves, but none of their faults."""
-    moves = [replace(with_only((), move), settle=False) for move in _moves_of(test)]
+    moves = [replace(move.keeping(()), settle=False) for move in _moves_of(test)]
     return replace(test, faults=[], moves=moves)
 
 

@@ -79,7 +79,7 @@ class MainPhase:
     def load(self) -> Load | None:
         """Return the load of the phase that was just played, unless `--rate` had no effect."""
         spec, used = self._scenario.spec, self.interpreter.used
-        has_rate = spec.operations is None and spec.moves is None
+        has_rate = spec.operations is None and not self._scenario.timing.paces_clients
         return Load.of(spec.rate, used) if has_rate and used and used.seconds else None
 
     def play(self, look_now: Callable[[], None]) -> Sequence[str]:
@@ -198,10 +198,11 @@ class MainPhase:
 
     def _dead_after_s(self) -> float:
         """Return after how long without a write rounds or moves are given up."""
-        spec, system = self._scenario.spec, self._deployment.system
+        system = self._deployment.system
         promised_s = self._scenario.progress_within_s or 0
         waits = self._deployment.patience
-        is_patient = waits.can_skip and waits.has_patience(Awaited.RECOVERY) and spec.moves is None
+        is_patient = waits.can_skip and waits.has_patience(Awaited.RECOVERY)
+        is_patient &= not self._scenario.timing.paces_clients
         usual_s = _SIMULATED_DEAD_S if is_patient else self._timeouts.healthy_s
         # A stall has to outlast the promise, or the run would not show that it is broken.
         return max(usual_s, system.healthy_within_s, 2 * promised_s)

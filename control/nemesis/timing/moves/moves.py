@@ -149,6 +149,18 @@ class Move(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True
         burst, write_away = (self.burst, self.write_away) if kinds else (0, False)
         return replace(self, away=tuple(kinds), cut=cut, burst=burst, write_away=write_away)
 
+    def keeping(self, kinds: Collection[str]) -> "Move":
+        """Return the move without the faults of other kinds."""
+        move = self.with_away([kind for kind in self.away if kind in kinds]).with_commands(kinds)
+        move = replace(move, under=tuple(each for each in move.under if each.kind in kinds))
+        if move.also not in kinds:
+            move = replace(move, also=None)
+        if move.restart and kind_of(move.restart) not in kinds:
+            move = replace(move, restart=None)
+        if kind_of(move.crash or KILL) not in kinds:
+            move = move.without_file_crash()
+        return move
+
     @property
     def sees_files(self) -> bool:
         """Whether the nodes have to report each file operation, which costs CPU time."""
