@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.experiments.bisection.progress import SHOWS_WITHIN, Progress
+from labrys.control.experiments.bisection.progress import SHOWS_WITHIN, Bisection
 
 
 class Bug(NamedTuple):
@@ -51,7 +51,7 @@ BUGS = (
 
 
 def bisected(
-    progress: Progress, rates: Sequence[float], tries: int, rng: random.Random
+    progress: Bisection, rates: Sequence[float], tries: int, rng: random.Random
 ) -> tuple[str, int]:
     """Search revisions with these rates; return `right`, `wrong` or `open`, and the runs."""
     runs = 0
@@ -80,7 +80,7 @@ def main() -> None:
     for bug in BUGS:
         found = [
             bisected(
-                Progress(names, confirm=args.confirm), bug.rates(len(names), rng), args.tries, rng
+                Bisection(names, confirm=args.confirm), bug.rates(len(names), rng), args.tries, rng
             )
             for _ in range(args.count)
         ]

@@ -28,7 +28,7 @@ _BY_KEY: Final = {
     "bank": "counting.bank.Bank",
     "long-fork": "counting.long_fork.LongFork",
     "sessions": "guarantees.sessions.Sessions",
-    "watch": "guarantees.watch.Watch",
+    "watch": "guarantees.watch.WatchGuarantees",
     "log": "guarantees.log.Log",
     "bookings": "guarantees.bookings.Bookings",
     "sql": "guarantees.sql.Sql",

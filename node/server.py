@@ -84,13 +84,11 @@ class Node:
     # ---- labrys.node.runtime.Runtime ----------------------------------------------------------
 
     def new_id(self) -> int:
-        """See `Runtime`."""
         return secrets.randbits(62)
 
     def connect(
         self, on_message: Callable[[NodeId, Message], None], on_lost: Callable[[NodeId], None]
     ) -> PeerNetwork:
-        """See `Runtime`."""
         settings = self._settings
         self._peers = PeerNetwork(
             settings.config.id, on_message, on_lost, self.say,
@@ -105,12 +103,10 @@ class Node:
         on_failure: Callable[[Exception], None],
         on_full: Callable[[DiskFull | None], None],
     ) -> Writer:
-        """See `Runtime`."""
         self._writer = Writer(storage, on_done, on_failure, on_full)
         return self._writer
 
     def work_aside(self, work: Callable[[], T], done: Callable[[Future[T]], None]) -> None:
-        """See `Runtime`."""
 
         def notify(future: Future[T]) -> None:
             self._loop.call_soon_threadsafe(done, future)
@@ -118,11 +114,9 @@ class Node:
         self._threads.submit(work).add_done_callback(notify)
 
     def write_text(self, text: str) -> None:
-        """See `Runtime`."""
         write_line(text)
 
     def end(self, code: int) -> None:
-        """See `Runtime`."""
         self._ended.set_result(code)
 
 

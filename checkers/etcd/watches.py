@@ -24,7 +24,7 @@ _UNTIMED: Final = FOREVER - 1
 _LISTED_MAX: Final = 5
 
 
-class Watch:
+class ClientWatch:
     """One watch of a client, and the revisions that it was told of."""
 
     def __init__(self, client: int, request: WatchRequest) -> None:
@@ -101,7 +101,7 @@ class Told(NamedTuple):
 
     revision: int
     events: tuple[Event, ...]
-    counts: list[tuple[Watch, int]]
+    counts: list[tuple[ClientWatch, int]]
     """How many events each was told of it, of the watches that should know it."""
     orders: tuple[tuple[str, ...], ...] = ()
     """The keys of its events as they came, wherever a watch was told of several."""
@@ -143,8 +143,8 @@ class Watches:
         self._orders: dict[int, dict[tuple[str, ...], None]] = {}
         self._times: dict[int, int] = {}
         """When somebody was told first of a revision."""
-        self._watches: list[Watch] = []
-        self._active: list[Watch] = []
+        self._watches: list[ClientWatch] = []
+        self._active: list[ClientWatch] = []
         self.position: dict[str, int] = {}
         """Identifies the last message that was taken."""
 
@@ -155,7 +155,7 @@ class Watches:
             self.position = {"client": client, "received_ns": response.time}
             if asked is not request:
                 request = asked
-                self._watches.append(Watch(client, asked))
+                self._watches.append(ClientWatch(client, asked))
             events = response.events or ()
             self.events += len(events)
             self._budget.spend(1 + len(events))

@@ -30,7 +30,6 @@ class StableLatency(msgspec.Struct, frozen=True):
 
     @property
     def name(self) -> str:
-        """See `Checker`."""
         return "visibility"
 
     def check(self, history: History, evidence: Evidence) -> CheckResult:

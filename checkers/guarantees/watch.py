@@ -83,7 +83,7 @@ class _Change:
         return f"{_written(self.write)} (revision {self.revision})"
 
 
-class Watch(ByKey):
+class WatchGuarantees(ByKey):
     """Checks that all watchers receive every change once, in one order that respects real time.
 
     `write` writes a value, or a list of values at once. `watch` is invoked with the last revision

@@ -26,7 +26,6 @@ class OfNodes:
         self._sees = sees
 
     def check(self, history: History, evidence: Evidence) -> CheckResult:
-        """See `Checker`."""
         logs = {node: its for node, its in evidence.logs.items() if self._sees(node)}
         states = {node: its for node, its in evidence.end_states.items() if self._sees(node)}
         seen = msgspec.structs.replace(evidence, logs=logs, end_states=states)

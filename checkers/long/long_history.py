@@ -103,7 +103,6 @@ class LongHistory(Events):
         return max((each.first for each in self._places if each.time_ns < time_ns), default=0)
 
     def during(self, since_ns: int, until_ns: int, indices: Collection[int]) -> History:
-        """See `Events`."""
         ops = takewhile(lambda op: op.time <= until_ns, self.since(self.index_before(since_ns)))
         return self.named_in_phases({*indices, *(op.index for op in ops)})
 

@@ -145,7 +145,6 @@ class GuardedModel(Model):
             vars(self)["functions"] = {name: name for name in model.functions}
 
     def action(self, operation: Operation) -> Action | None:
-        """See `Model`."""
         try:
             action = self._model.action(operation)
         except (HistoryError, RecursionError, MemoryError):
@@ -168,7 +167,6 @@ class GuardedModel(Model):
         return action if _is_hashable(action) else _Call.of(action)
 
     def step(self, state: Hashable, action: Action) -> Hashable | Illegal:
-        """See `Model`."""
         if isinstance(action, _Call) and action.is_unanswered:
             return self._step_unanswered(state, action)
         original = _original(action)

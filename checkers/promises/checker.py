@@ -22,7 +22,7 @@ from labrys.checkers.linearizability.search import Stuck, Survived
 from labrys.checkers.promises.choices import NewId
 from labrys.checkers.promises.likely_orders import has_likely_order
 from labrys.checkers.promises.model import PlainModel, Response, is_observation
-from labrys.checkers.promises.objects import Call, Outcome, place_in_model
+from labrys.checkers.promises.objects import Call, CallOutcome, place_in_model
 from labrys.checkers.promises.promise import Kind, PromiseError, means_absent, shown
 from labrys.checkers.promises.results import ANY, type_of, unknown_fields
 from labrys.checkers.promises.whole_run import WholeRun, field_names
@@ -198,7 +198,7 @@ class ModelChecker(Linearizable):
                         return PromiseError(f"{model.__name__}.{name} {problem}", where)
         return None
 
-    def _problem(self, name: str, outcome: Outcome, response: Response) -> str | None:
+    def _problem(self, name: str, outcome: CallOutcome, response: Response) -> str | None:
         promise, found = self._plain.promise, response.result
         if outcome.refusal is not None and response.refusal is not None:
             is_unknown = response.refusal not in (_GONE, *promise.model_codes)

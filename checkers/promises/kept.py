@@ -75,7 +75,6 @@ class Promises(Measuring):
         return finding.kind != NEVER_HELD
 
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
-        """See `Measuring`."""
         return _Kept(self._promise, self._within_s, phases.began_ns.get(FINAL))
 
 

@@ -27,8 +27,8 @@ from labrys.checkers.promises.kept import EVENTUALLY_WITHIN_S, Promises
 from labrys.checkers.promises.objects import (
     NOT_CREATED,
     Call,
+    CallOutcome,
     Objects,
-    Outcome,
     State,
     place_in_model,
 )
@@ -97,7 +97,6 @@ class PlainModel(Narrating):
 
     @classmethod
     def checker(cls, *, all_keys: bool = True) -> DataChecker:
-        """See `Narrating`."""
         from labrys.checkers.promises.checker import ModelChecker
 
         if cls.promise.model is None:
@@ -125,7 +124,6 @@ class PlainModel(Narrating):
         return Action(f, call, response)
 
     def step(self, state: Hashable, action: Action) -> Hashable | Illegal:
-        """See `Model`."""
         states: tuple[State, ...] = state  # type: ignore[assignment]
         parts: tuple[str, Any, Any] = action  # a cast would take longer than a cached step
         f, call, response = parts
@@ -151,17 +149,14 @@ class PlainModel(Narrating):
         return after
 
     def shown(self, state: Hashable) -> str:
-        """See `Model`."""
         states = cast(tuple[State, ...], state)
         text = " or ".join(map(self.objects.shown, states[:_STATES_SHOWN]))
         return text if len(states) <= _STATES_SHOWN else f"{text} or others"
 
     def told(self, operation: Operation) -> str:
-        """See `Narrating`."""
         return f"{call_text(operation.f, operation.invoke.value)} {outcome_text(operation)}"
 
     def sentence(self, operation: Operation, action: Action, state: Hashable) -> str:
-        """See `Narrating`."""
         model, objection = cast(type, self.promise.model), self.objection(action, state)
         names_line = any(outcome.refusal is ANY for outcome in self.expected(action, state))
         if not names_line and (where := place_in_model(model, operation.f)):
@@ -172,7 +167,6 @@ class PlainModel(Narrating):
         )
 
     def mismatch(self, operation: Operation, action: Action, state: Hashable) -> str:
-        """See `Narrating`."""
         response = cast(Response | None, action.result)
         actual = _outcome_kind(None if response is None else response.refusal)
         possible = {_outcome_kind(each.refusal) for each in self.expected(action, state)}
@@ -182,7 +176,6 @@ class PlainModel(Narrating):
         return f"{operation.f}:expected-{expected}-got-{actual}"
 
     def objection(self, action: Action, state: Hashable) -> str:
-        """See `Narrating`."""
         states, response = cast(tuple[State, ...], state), cast(Response | None, action.result)
         if states[0] is NOT_CREATED:
             return "the object does not exist yet"
@@ -196,7 +189,7 @@ class PlainModel(Narrating):
                 return f"{text}, and the id {shown(old[0])} had already been issued"
         return text
 
-    def expected(self, action: Action, state: Hashable) -> list[Outcome]:
+    def expected(self, action: Action, state: Hashable) -> list[CallOutcome]:
         """Return the ways in which the model can end a call."""
         call, states = cast(Call, action.arg), cast(tuple[State, ...], state)
         if (states[0] is NOT_CREATED) is not (call.method.kind is Kind.CREATES):
@@ -220,7 +213,7 @@ class PlainModel(Narrating):
         return _ILLEGAL
 
     def _with_ids(
-        self, before: State, call: Call, outcome: Outcome, response: Response
+        self, before: State, call: Call, outcome: CallOutcome, response: Response
     ) -> Iterator[State]:
         """Yield the states after a call, for each way to take its new ids from the response."""
         candidates = _candidates(outcome.result, response)
@@ -232,7 +225,7 @@ class PlainModel(Narrating):
                     if named.mistake is None and _agrees(named, response):
                         yield named.state
 
-    def _sound(self, outcome: Outcome) -> State:
+    def _sound(self, outcome: CallOutcome) -> State:
         if outcome.mistake is not None:
             raise outcome.mistake
         if outcome.refusal is not None:
@@ -253,7 +246,7 @@ def perhaps(action: Action) -> Action:
     return action._replace(f=_PERHAPS)
 
 
-def _agrees(outcome: Outcome, response: Response) -> bool:
+def _agrees(outcome: CallOutcome, response: Response) -> bool:
     if response.refusal is None:
         return outcome.refusal is None and bool(outcome.result == response.result)
     return outcome.refusal is not None and bool(outcome.refusal == response.refusal)
@@ -263,7 +256,7 @@ def _outcome_kind(refusal: Any) -> str:
     return _OK if refusal is None else "refusal" if refusal is ANY else str(refusal)
 
 
-def _expectation(outcome: Outcome) -> str:
+def _expectation(outcome: CallOutcome) -> str:
     if outcome.mistake is not None:
         return "fails"
     return outcome.words if outcome.refusal is not None else f"returns {shown(outcome.result)}"

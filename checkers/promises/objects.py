@@ -67,10 +67,10 @@ class State:
         """The ids that the server has given out."""
         self.unnamed = unnamed
         """The placeholders for ids that no response has shown."""
-        self.outcomes: dict[Call, Sequence[Outcome]] = {}
+        self.outcomes: dict[Call, Sequence[CallOutcome]] = {}
 
 
-class Outcome(NamedTuple):
+class CallOutcome(NamedTuple):
     """One way in which a call can end."""
 
     state: State
@@ -114,13 +114,13 @@ class Objects:
             known = self._calls[method.name, text] = Call(method, text)
         return known
 
-    def initial(self) -> Sequence[Outcome]:
+    def initial(self) -> Sequence[CallOutcome]:
         """Return the states of an object that no method creates."""
         return self.outcomes(NOT_CREATED, Call(Method("", Kind.CREATES, "", False, ()), "{}"))
 
     def outcomes(
         self, state: State, call: Call, names: Mapping[NewId, Any] = _NO_NAMES
-    ) -> Sequence[Outcome]:
+    ) -> Sequence[CallOutcome]:
         """Return the ways in which a call can end, with `names` in place of some new ids."""
         if self.is_suspicious:
             return self._checked(state, call, names)
@@ -160,8 +160,8 @@ class Objects:
         listed = ", ".join(f"{name}={shown(value)}" for name, value in (own | fields).items())
         return f"{type(instance).__name__}({listed})"
 
-    def _branches(self, state: State, call: Call, names: Mapping[NewId, Any]) -> list[Outcome]:
-        found: list[Outcome] = []
+    def _branches(self, state: State, call: Call, names: Mapping[NewId, Any]) -> list[CallOutcome]:
+        found: list[CallOutcome] = []
         decisions: Sequence[int] | None = ()
         while decisions is not None:
             branch = Branch(decisions, state.unnamed, names)
@@ -176,7 +176,7 @@ class Objects:
                 return [self._mistake(state, call, problem)]
         return found
 
-    def _outcome(self, state: State, call: Call, branch: Branch) -> Outcome:
+    def _outcome(self, state: State, call: Call, branch: Branch) -> CallOutcome:
         try:
             if state is NOT_CREATED:
                 instance, result = self._model(**call.arguments()), ANY
@@ -186,9 +186,9 @@ class Objects:
                 if callable(result) or not call.is_query or call.arguments():
                     result = result(**call.arguments())  # otherwise a query reads an attribute
         except self._refusal as error:
-            return Outcome(state, None, vars(error)["code"], f"refuses it with {error}")
+            return CallOutcome(state, None, vars(error)["code"], f"refuses it with {error}")
         except AssertionError as error:
-            return Outcome(state, None, ANY, f"refuses it: {_assertion(error)}")
+            return CallOutcome(state, None, ANY, f"refuses it: {_assertion(error)}")
         except (Exception, SystemExit) as error:
             problem = f"raised {type(error).__name__}: {error}"
             if state is not NOT_CREATED and isinstance(error, _LIKE_REFUSALS):
@@ -199,13 +199,13 @@ class Objects:
         except (TypeError, RecursionError) as error:
             return self._mistake(state, call, f"returned {shown(result)}, but {error}")
         if call.is_query and not branch.names and not self.is_suspicious:
-            return Outcome(state, result)
+            return CallOutcome(state, result)
         try:
-            return Outcome(self._state_of(instance, state, branch), result)
+            return CallOutcome(self._state_of(instance, state, branch), result)
         except (pickle.PicklingError, TypeError, RecursionError) as error:
             return self._mistake(state, call, f"produced a state that cannot be copied ({error})")
 
-    def _checked(self, state: State, call: Call, names: Mapping[NewId, Any]) -> list[Outcome]:
+    def _checked(self, state: State, call: Call, names: Mapping[NewId, Any]) -> list[CallOutcome]:
         """Return the outcomes, or a mistake if the model does not behave like a function."""
         first, second = self._branches(state, call, names), self._branches(state, call, names)
         if self._summary(first) != self._summary(second):
@@ -225,7 +225,7 @@ class Objects:
             return [self._mistake(state, call, problem)]
         return [each._replace(state=state) for each in first]
 
-    def _summary(self, outcomes: Sequence[Outcome]) -> list[tuple[Any, ...]]:
+    def _summary(self, outcomes: Sequence[CallOutcome]) -> list[tuple[Any, ...]]:
         """The members of a set may be pickled in any order."""
         return [
             (sorted(each.state.pickled), repr(each.result), repr(each.refusal)) for each in outcomes
@@ -257,13 +257,15 @@ class Objects:
             return pickle.loads(pickled)
         return _Unpickler(io.BytesIO(pickled), self._code).load()
 
-    def _mistake(self, state: State, call: Call, problem: str, where: str | None = None) -> Outcome:
+    def _mistake(
+        self, state: State, call: Call, problem: str, where: str | None = None
+    ) -> CallOutcome:
         name = name_in_model(call.method)
         where = where or place_in_model(self._model, name)
         text = f"{self._model.__name__}.{call_text(name, call.arguments())} {problem}"
         if state is not NOT_CREATED:
             text += f". The state was {self.shown(state)}"
-        return Outcome(state, mistake=PromiseError(text, where))
+        return CallOutcome(state, mistake=PromiseError(text, where))
 
     def _place_of(self, error: BaseException) -> str | None:
         """Return the innermost line of the model's file that an error came through."""

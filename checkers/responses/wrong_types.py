@@ -26,7 +26,6 @@ class WrongTypes(Measuring):
     name = Responses.name
 
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
-        """See `Measuring`."""
         return _Refusals()
 
 

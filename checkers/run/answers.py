@@ -32,7 +32,6 @@ class Answers(Measuring):
     name = "answers"
 
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
-        """See `Measuring`."""
         return _WrongAnswers()
 
 

@@ -59,7 +59,6 @@ class Exercise(Measuring):
         self._offers = offers
 
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
-        """See `Measuring`."""
         faults_ns = sorted(one.time for one in evidence.faults if one.stage is FaultStage.APPLIED)
         snapshots = self._count_snapshots(evidence) if self._snapshot_logs else None
         return _Exercised(

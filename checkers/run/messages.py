@@ -62,7 +62,6 @@ class Messages(Measuring):
         self._per_op_max = per_op_max
 
     def measure(self, evidence: Evidence, phases: Phases) -> Measure:
-        """See `Measuring`."""
         return _PerOperation(evidence.logs, self._per_op_max)
 
 

@@ -55,7 +55,6 @@ class _Group(click.Group):
         return list(self.commands)
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """See `click.Group`."""
         ctx.meta[elsewhere.WORDS] = [*args]
         _help.choose_length(ctx, args)
         return super().parse_args(ctx, args)

@@ -39,7 +39,6 @@ class Loop:
         """The total time for which nothing was ready."""
 
     def wait_for(self, fd: int, event: int, timeout_s: float) -> None:
-        """See `Waits`."""
         if self._registered.get(fd) != event:
             if fd < 0:
                 raise OSError(errno.EBADF, os.strerror(errno.EBADF))
@@ -54,11 +53,9 @@ class Loop:
             del self._waiters[fd]
 
     def sleep(self, seconds: float) -> None:
-        """See `Waits`."""
         self._suspend(seconds)
 
     def forget(self, fd: int) -> None:
-        """See `Waits`."""
         if self._registered.pop(fd, None) is not None:
             with suppress(OSError):  # The kernel has removed a socket that is closed already.
                 self._epoll.unregister(fd)

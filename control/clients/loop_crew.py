@@ -32,7 +32,6 @@ class LoopCrew:
         return self._loop.slept_s
 
     def worker(self, name: str, carry_out: CarryOut) -> Worker:
-        """See `Crew`."""
         if self._clients_may_block or not isinstance(carry_out, ByClient):
             return ThreadWorker(name, carry_out, self)
         return _LoopWorker(self._loop, carry_out, self._answers)
@@ -45,13 +44,11 @@ class LoopCrew:
             self._loop.wake()
 
     def take(self) -> Answer | None:
-        """See `Crew`."""
         if not (self._answers or self._clients_may_block) and time.monotonic() > self._next_turn_s:
             return self.wait(0)
         return self._answers.popleft() if self._answers else None
 
     def wait(self, seconds: float) -> Answer | None:
-        """See `Crew`."""
         until_s = time.monotonic() + seconds
         while True:
             self._is_waiting = True  # Set before the look at the answers, so that none is missed.
@@ -63,7 +60,6 @@ class LoopCrew:
                 return self._answers.popleft() if self._answers else None
 
     def dismiss(self, workers: Sequence[Worker], seconds: float) -> None:
-        """See `Crew`."""
         self._loop.close()
         join(workers, seconds)
 

@@ -24,7 +24,6 @@ class Spaced(Generator, frozen=True):
     """When the first write since the last answered one times out."""
 
     def op(self, ctx: Context) -> Step | None:
-        """See `Generator`."""
         due_ns = self.sent_ns + self.timeout_ns // ctx.clients
         is_early = self.silent_ns <= ctx.time < due_ns
         step = self.child.op(replace(ctx, free=ctx.free & ~CLIENTS_MASK) if is_early else ctx)
@@ -34,7 +33,6 @@ class Spaced(Generator, frozen=True):
         return Pending(min(op.until, due_ns)) if is_early and type(op) is Pending else op, rest
 
     def update(self, ctx: Context, event: Op) -> Generator:
-        """See `Generator`."""
         sent_ns, silent_ns = self.sent_ns, self.silent_ns
         if event.is_client and event.type is OpType.INVOKE:
             sent_ns = event.time

@@ -174,7 +174,6 @@ class NetnsEnvironment:
         self.view.call(write)  # A link in the home may lead anywhere.
 
     def link_to(self, node: str, argv: Sequence[str]) -> Link:
-        """See `Linking`."""
         return _Piped([*self._within(node), *argv])
 
     def freeze(self, node: str) -> int:

@@ -112,7 +112,6 @@ class Forked:
         self._interruptions = 0
 
     def interrupt(self) -> None:
-        """See `Attempt`."""
         self._interruptions += 1
         self._process.interrupt()
 
@@ -122,7 +121,6 @@ class Forked:
             self.interrupt()
 
     def ended(self) -> Ended:
-        """See `Attempt`."""
         answer: Ended | Died[Spec] = self._process.answer(self._spec)
         self._process.join()
         ended = self._died(answer) if isinstance(answer, Died) else answer

@@ -36,7 +36,7 @@ _NEIGHBOURS: Final = 40
 
 def has_excerpts(spec: Spec) -> bool:
     """Whether a part of a run can stand alone. In a cluster, it depends on who leads by then."""
-    return spec.moves is None and (spec.nodes == 1 or Scenario.of(spec).is_application)
+    return spec.moves is None and (spec.nodes == 1 or Scenario(spec).is_application)
 
 
 class Excerpts:
@@ -48,7 +48,7 @@ class Excerpts:
         self._history = history = run.read_history()
         self._main_ns = history.phases.began_ns.get(MAIN, 0)
         self._shown_s = shown_s
-        self._has_no_effect = Scenario.of(listed).workload.has_no_effect
+        self._has_no_effect = Scenario(listed).workload.has_no_effect
         self._waits = [event for event in read_ledger(run.ledger) if event.at]
         evidence = {each.key for each in history.operations if each.call in finding.ops}
         self._evidence = finding.ops
@@ -128,7 +128,7 @@ class Excerpts:
 
         The final phase of an excerpt would draw other arguments.
         """
-        promise = Scenario.of(self._listed).declared.promise
+        promise = Scenario(self._listed).declared.promise
         methods = promise.of_kind(Kind.OPERATION) if promise else ()
         plain = {
             each.name: each.parameters for each in methods if not (each.sources or each.others)

@@ -42,7 +42,7 @@ def is_half_made(run: RunDirectory, finding: Finding) -> bool:
 
     A run checks such an object only after the wait for late changes, but a hasty try at once.
     """
-    scenario = Scenario.of(spec_of(run))
+    scenario = Scenario(spec_of(run))
     promise = scenario.declared.promise
     if promise is None or finding.key is None or has_background_work(scenario.system, promise):
         return False

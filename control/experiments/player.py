@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from labrys.checkers.checker import Limits
 from labrys.control.base.interruption import Interruption
 from labrys.control.run.branches.branches import Branches
-from labrys.control.run.lifecycle import Outcome, run_test
+from labrys.control.run.lifecycle import RunOutcome, run_test
 from labrys.control.run.options import RunOptions
 from labrys.control.scenario import set_up
 from labrys.control.scenario.scenario import Scenario
@@ -50,7 +50,7 @@ class Player:
         is_hasty: bool = False,
         is_judged: bool = True,
         moves: int = Limits().moves,
-    ) -> Outcome:
+    ) -> RunOutcome:
         """Run a test without drawing its report; see `RunOptions`.
 
         `link` will point to the run directory. The final reads are broken off after `final_s`,
@@ -77,6 +77,6 @@ class Player:
 def with_set_up_of(run: RunDirectory, spec: Spec) -> Spec:
     """Return a test whose variants all have the set-up of a run, if that can be a snapshot."""
     has_native_nodes = (run.path / DIGESTS).exists()
-    if not has_native_nodes or not Scenario.of(spec).backend.has_network:
+    if not has_native_nodes or not Scenario(spec).backend.has_network:
         return spec
     return replace(spec, setup_seed=set_up.seed_of(spec_of(run)))

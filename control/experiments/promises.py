@@ -15,7 +15,7 @@ from labrys.control.store.run_directory import RunDirectory
 
 def promise_of(run: RunDirectory) -> Promise | None:
     """Return the promise of a run, or None if it has another kind of workload."""
-    return Scenario.of(spec_of(run)).declared.promise
+    return Scenario(spec_of(run)).declared.promise
 
 
 def needed_calls(promise: Promise, history: History, finding: Finding) -> set[int]:

@@ -29,7 +29,7 @@ from labrys.control.experiments.work import work_of
 from labrys.control.experiments.written import as_written, is_control
 from labrys.control.judging.failures.causes import can_show_as
 from labrys.control.judging.failures.names import Failure, findings_of, kinds_of
-from labrys.control.run.lifecycle import Outcome
+from labrys.control.run.lifecycle import RunOutcome
 from labrys.control.scenario.stored import spec_of
 from labrys.control.spec.spec import Spec
 from labrys.control.store.run_directory import RunDirectory
@@ -246,7 +246,7 @@ def runner_for(
             runner.close()
 
 
-def _matched(failure: Failure, spec: Spec, outcome: Outcome) -> Tried:
+def _matched(failure: Failure, spec: Spec, outcome: RunOutcome) -> Tried:
     results = outcome.results
     if is_control(spec):  # Its stored spec cannot be read, and nothing is shrunk from it.
         same = (finding for other, finding in findings_of(results) if failure.is_shown_by(other))
@@ -275,7 +275,7 @@ def _matched(failure: Failure, spec: Spec, outcome: Outcome) -> Tried:
     )
 
 
-def _could_have_shown(failure: Failure, outcome: Outcome) -> bool:
+def _could_have_shown(failure: Failure, outcome: RunOutcome) -> bool:
     """Whether a run without this failure came to its end, and was checked for the failure."""
     results = outcome.results
     if results.errors or results.ended_at_violation or VIOLATION in kinds_of(results):

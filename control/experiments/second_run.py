@@ -8,7 +8,7 @@ from labrys.control.base.interruption import Interruption
 from labrys.control.base.temporary import temporary_folder
 from labrys.control.experiments.player import Player
 from labrys.control.experiments.replay.replay import difference_between
-from labrys.control.run.lifecycle import Outcome
+from labrys.control.run.lifecycle import RunOutcome
 from labrys.control.scenario.stored import spec_of
 from labrys.control.store.files.digests import DIGESTS
 from labrys.control.store.run_directory import RunDirectory
@@ -51,7 +51,7 @@ def repetition_of(
 @contextmanager
 def from_nothing(
     run: RunDirectory, stop: Interruption | None = None, *, to_the_end: bool, is_judged: bool
-) -> Iterator[Outcome]:
+) -> Iterator[RunOutcome]:
     """Yield a temporary run of the same test, which has used no snapshot."""
     with temporary_folder("again") as folder:
         yield Player(folder, has_snapshots=False).play(

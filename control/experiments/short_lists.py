@@ -53,7 +53,7 @@ class Lead(NamedTuple):
 
         A run goes on for a while after a violation, until it is judged.
         """
-        scenario, history, played = Scenario.of(spec_of(run)), run.read_history(), moves_in(run)
+        scenario, history, played = Scenario(spec_of(run)), run.read_history(), moves_in(run)
         end = sum(each.at_s < ended_s for each in played)
         shown_in = _first_violation(scenario, history) if ops else None
         listed = [each.effective for each in played[: min(end, shown_in or end)]]

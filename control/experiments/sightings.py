@@ -86,7 +86,7 @@ def _planned(
     One that followed the leader gets a worker of that node: without the others it would not.
     """
     spec = spec_of(run)
-    scenario = Scenario.of(spec)
+    scenario = Scenario(spec)
     is_read = scenario.workload.has_no_effect
     evidence: list[PlannedOperation] = []
     writes: list[PlannedOperation] = []

@@ -56,7 +56,7 @@ def run_and_print(
     say = _sayer(to_stderr=as_json)
     spec = msgspec.structs.replace(spec, env=environments.choose(spec.env, say))
     spec = without_impossible(spec, say)
-    scenario = Scenario.of(spec)
+    scenario = Scenario(spec)
     if leave_cluster:
         _assert_can_leave(scenario.backend)
     prepare(scenario, say)
@@ -153,7 +153,7 @@ def without_impossible(spec: Spec, say: Callable[[str], None]) -> Spec:
 
 def with_possible(spec: Spec, say: Callable[[str], None]) -> Spec:
     """Keep the built-in faults that work here and that the system survives, and name the others."""
-    scenario = Scenario.of(spec)
+    scenario = Scenario(spec)
     if scenario.backend.is_simulated:
         here = _not_simulated(scenario)
     else:

@@ -11,14 +11,13 @@ from labrys.checkers.run.raft_log import RaftLog
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.judging.judge import judge_history, main_checker
 from labrys.control.scenario.scenario import Scenario
-from labrys.control.spec.spec import Spec
 
 HISTORY: Final = "history"
 INVARIANTS: Final = "invariants"
 
 
 def first_seen_by(
-    spec: Spec | Scenario,
+    scenario: Scenario,
     checkers: Mapping[str, CheckResult],
     history: History | LongHistory,
     broken_at_ns: int | None,
@@ -29,10 +28,10 @@ def first_seen_by(
     `broken_at_ns` is when the simulation noticed a broken invariant and ended the run; operations
     that were in progress then may have shown it to clients a little later.
     """
-    if Scenario.of(spec).spec.no_invariants:
+    if scenario.spec.no_invariants:
         return None
     invalid = {name for name, result in checkers.items() if result.verdict is Verdict.INVALID}
-    main = main_checker(spec)
+    main = main_checker(scenario)
     if main.name not in invalid:
         return INVARIANTS if invalid & {RaftLog.name, Agreement.name} else None
     if broken_at_ns is None:

@@ -142,7 +142,6 @@ class LocalEnvironment:
         return "127.0.0.1"
 
     def home(self, node: str) -> str:
-        """See `Environment`."""
         return str(self._folder / node)
 
     def log_dir(self, node: str) -> str:
@@ -150,7 +149,6 @@ class LocalEnvironment:
         return str(self._private / "nodes" / node)
 
     def python(self, node: str) -> str:
-        """See `Environment`."""
         return sys.executable
 
     def run(self, node: str, script: str, *, timeout_s: float = 10.0) -> Output:
@@ -164,7 +162,6 @@ class LocalEnvironment:
         return with_remark(output(node, script, timeout_s, ended), self.view.remark_on)
 
     def upload(self, node: str, files: Mapping[str, bytes]) -> None:
-        """See `Environment`."""
         for path, content in files.items():
             target = Path(self.home(node), path)
             target.parent.mkdir(parents=True, exist_ok=True)
@@ -190,7 +187,6 @@ class LocalEnvironment:
     # ---- for the system -----------------------------------------------------------------------
 
     def ask(self, client: str, node: str, body: Mapping[str, Any], timeout_s: float) -> Body:
-        """See `Exchange`."""
         answers: queue.SimpleQueue[Body] = queue.SimpleQueue()
         with self._pipes.turn():
             self._router.request(client, node, body, answers.put)
@@ -201,17 +197,14 @@ class LocalEnvironment:
         raise error
 
     def why_not_ready(self, node: str) -> str | None:
-        """See `Exchange`."""
         with self._pipes.turn():
             return self._router.why_not_ready(node)
 
     def awaited(self, node: str) -> str:
-        """See `Exchange`."""
         with self._pipes.turn():
             return self._router.awaited(node)
 
     def last_end(self, node: str) -> End:
-        """See `Exchange`."""
         self.supervisor.note_end(node)
         log = self._log(node).read_text(errors="replace")
         return read_end(log.rpartition(STARTED)[2].partition(ENDED)[2].partition("\n")[0])
@@ -219,16 +212,13 @@ class LocalEnvironment:
     # ---- for the router -----------------------------------------------------------------------
 
     def write_input(self, node: str, data: bytes) -> None:
-        """See `Host`."""
         self._pipes.write(node, data)
 
     def write_log(self, node: str, line: str) -> None:
-        """See `Host`."""
         with suppress(OSError), self._log(node).open("a", encoding="utf-8") as log:
             log.write(f"{line}\n")
 
     def break_off(self) -> None:
-        """See `Host`."""
         self._stop()
 
     def _measure(self) -> None:

@@ -98,7 +98,6 @@ class MessageNetwork(BaseNetwork):
         return round(self._mean_ns)
 
     def prepare(self, kind: str) -> dict[str, str]:
-        """See `Net`."""
         if kind == "reset":
             raise MachineError(
                 "the reset fault is not available: Maelstrom nodes do not use connections"
@@ -107,7 +106,6 @@ class MessageNetwork(BaseNetwork):
         return dict.fromkeys(self.nodes.values(), "router")
 
     def impair(self, node: str, rule: Rule) -> None:
-        """See `Net`."""
         self.has_had_faults = True
         super().impair(node, rule)
         if isinstance(rule, Delay) and rule.may_reorder:
@@ -116,7 +114,6 @@ class MessageNetwork(BaseNetwork):
             self._hits[node, rule.kind] = _Hits(rule)
 
     def clear(self, node: str, kind: str) -> Counters:
-        """See `Net`."""
         if (hits := self._hits.pop((node, kind), None)) is not None:
             return {"packets": hits.count}
         if kind == Delay.kind:

@@ -51,7 +51,6 @@ class SimulatedStage(BaseStage):
         self.packages = scenario.faults_on(self.system, VARIANTS)
 
     def versions(self) -> dict[str, str]:
-        """See `Stage`."""
         return self._native.versions()
 
     def note_write(self, *, has_succeeded: bool) -> None:
@@ -128,7 +127,6 @@ class _Environment(OwnEnvironment):
         super().collect_logs(node, into)
 
     def ask(self, client: str, node: str, body: Mapping[str, Any], timeout_s: float) -> Body:
-        """See `Exchange`."""
         answers: list[Body] = []
         answered = Signal()
 
@@ -142,26 +140,21 @@ class _Environment(OwnEnvironment):
         return answers[0]
 
     def why_not_ready(self, node: str) -> str | None:
-        """See `Exchange`."""
         return self._router.why_not_ready(node)
 
     def awaited(self, node: str) -> str:
-        """See `Exchange`."""
         return self._router.awaited(node)
 
     def last_end(self, node: str) -> End:
-        """See `Exchange`."""
         ends = (text for _, text in reversed(self.machines[node].log) if text.startswith(ENDED))
         return read_end(next(ends, ""))
 
     def write_input(self, node: str, data: bytes) -> None:
-        """See `Host`."""
         process = self.machines[node].process
         assert process is not None, "the router knows of each end"
         process.add_event("messages", data)
 
     def write_log(self, node: str, line: str) -> None:
-        """See `Host`."""
         self.machines[node].write_text(line)
 
     def break_off(self) -> None:

@@ -44,13 +44,11 @@ class RealAsking(Asking):
 
     @property
     def stall_ns(self) -> int:
-        """See `Asking`."""
         if self._checks_progress:  # Only a long wait can show that the promise is broken.
             return self.long_wait_ns
         return _STALL_OUTAGES * self.outage_ns + self.start_ns
 
     def warm_up(self, nodes: Sequence[str]) -> bool:
-        """See `Asking`."""
         if is_well := super().warm_up(nodes):
             count = _FIRST_VOLLEY if self._load.has_results else _VOLLEY
             self._volley(nodes, count, random.Random(0))
@@ -60,13 +58,11 @@ class RealAsking(Asking):
     def until_written(
         self, move: Move, nodes: Sequence[str], *, first: Sequence[str], patience_ns: int
     ) -> bool:
-        """See `Asking`."""
         self._is_at_step = bool(move.until_sent or move.until_heard)
         self._read_ns = self._began_ns = self._world.now_ns
         return super().until_written(move, nodes, first=first, patience_ns=patience_ns)
 
     def read_last(self, move: Move, nodes: Sequence[str], away: Sequence[str]) -> None:
-        """See `Asking`."""
         load, rng = self._load, random.Random(f"{move.draw}/volley")
         for node in away:  # at once, because a lease is running out
             load.send(node, is_write=False, is_hasty=PAUSE not in move.away)

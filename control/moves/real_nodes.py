@@ -72,22 +72,18 @@ class RealNodes:
             self._gates.end()
 
     def process(self, node: str) -> object:
-        """See `Nodes`."""
         return self._processes[node]
 
     def lives(self, node: str) -> int:
-        """See `Nodes`."""
         return self._lives[node].number
 
     def has_exited(self, node: str) -> bool:
-        """See `Nodes`."""
         is_late = self.world.now_ns >= self._looked_ns + _LOOKS_EVERY_NS
         if is_late or self._lives[node].age_ms is None:
             self._look()
         return self._lives[node].age_ms is None
 
     def is_up(self, node: str) -> bool:
-        """See `Nodes`."""
         return True
 
     def await_start(self, node: str, within_ns: int) -> None:
@@ -109,29 +105,23 @@ class RealNodes:
                 time.sleep(_KNOCKS_EVERY_S)
 
     def can_tear(self, node: str, name: str) -> bool:
-        """See `Nodes`."""
         return self._processes[node].can_tear
 
     def is_flushed(self, node: str) -> bool:
-        """See `Nodes`."""
         return not self._processes[node].unflushed
 
     def expect_power_failure(self, node: str) -> None:
-        """See `Nodes`."""
         self._processes[node].stall_flushes()
 
     def note_crash(self, node: str) -> None:
-        """See `Nodes`."""
         self._free_disk(node)
         with self.world.outside():
             self._gates.lose_unsent(node)
 
     def connect(self, watcher: Watcher, members: Sequence[str]) -> None:
-        """See `Nodes`."""
         self._watcher, self._members = watcher, members
 
     def follow(self) -> None:
-        """See `Nodes`."""
         assert self._watcher is not None, "it has been connected"
         watcher = self._watcher
         for node in self._members:
@@ -142,14 +132,12 @@ class RealNodes:
         self._look_after_starts()
 
     def hold(self) -> None:
-        """See `Nodes`."""
         self._gates.tell(self._members, "hold", True)
         self._gates.tell(self._members, "ask", False, False, 0)
         if self._watcher is not None:
             self._watcher.disarm()
 
     def release(self) -> None:
-        """See `Nodes`."""
         self._look_after_starts()
         self._gates.tell(self._members, "hold", False)
 
@@ -157,20 +145,17 @@ class RealNodes:
         """A gate loses nothing, so nothing has to be sent again."""
 
     def disconnect(self) -> None:
-        """See `Nodes`."""
         self._watcher = None
 
     # ---- what the gates report ----
 
     def has_sent(self, node: str, target: str) -> None:
-        """See `Listener`."""
         with self.world.turn:
             if self._watcher is not None and node in self._members:
                 process = self._processes[node]
                 self._watcher.has_sent(process, target, [*process.unflushed])
 
     def stops_at(self, node: str, verb: str, name: str, *, can_tear: bool, waits: bool) -> bool:
-        """See `Listener`."""
         with self.world.turn:
             watcher, process = self._watcher, self._processes[node]
             if watcher is None or node not in self._members:

@@ -37,7 +37,6 @@ class RealWorld:
 
     @property
     def now_ns(self) -> int:
-        """See `World`."""
         return self._clock_ns()
 
     def call_at(self, at_ns: int, call: Callable[..., object], *args: Any) -> None:
@@ -46,7 +45,6 @@ class RealWorld:
         self.turn.notify()
 
     def spawn(self, work: Callable[[], object], worker: int) -> None:
-        """See `World`."""
         if (inbox := self._idle.pop(worker, None)) is None:
             inbox = _Inbox()
             name = f"labrys-worker-{worker}"
@@ -72,7 +70,6 @@ class RealWorld:
 
     @contextmanager
     def outside(self) -> Iterator[None]:
-        """See `World`."""
         self.turn.release()
         try:
             yield

@@ -110,7 +110,7 @@ def planned(
     ]
     # Only a marked client has such results. The files of other runs need not be executed for this.
     has_results = any(is_result(operation.value) for operation in operations)
-    if has_results and isinstance(workload := Scenario.of(spec_of(run)).workload, PromiseWorkload):
+    if has_results and isinstance(workload := Scenario(spec_of(run)).workload, PromiseWorkload):
         phases = Phases(ops)
         planned = workload.as_list(planned, (it for it in operations if phases.of(it.call) == MAIN))
     if MARK in repr(planned):  # a label must not be sent in place of its value

@@ -153,14 +153,14 @@ def resolve(fields: Mapping[str, Any]) -> Spec:
     if "workload" not in fields:
         spec = msgspec.structs.replace(spec, workload=_default_workload(spec, system))
     workload = find_workload(spec.workload, spec.system)
-    _assert_native_fits(Scenario.of(spec))
+    _assert_native_fits(Scenario(spec))
     if not spec.services or system._speaks_lines:
         assert_has_command(system)
         spec = placement.with_only_env(spec, system)
-    spec = _with_date(Scenario.of(spec))
-    _assert_capture_fits(Scenario.of(spec))
-    _assert_log_files_fit(Scenario.of(spec))
-    system = Scenario.of(spec).most_capable_system
+    spec = _with_date(Scenario(spec))
+    _assert_capture_fits(Scenario(spec))
+    _assert_log_files_fit(Scenario(spec))
+    system = Scenario(spec).most_capable_system
     spec = _with_options_sorted(spec, system, workload)
     if spec.faults and spec.fault_plan:
         raise UsageError(
@@ -205,10 +205,10 @@ def resolve(fields: Mapping[str, Any]) -> Spec:
         spec = msgspec.structs.replace(spec, fault_rounds=None, pivots=None)
     spec = placement.with_only_nodes(spec, system, fields)
     if per_node:
-        clients = per_node * len(Scenario.of(spec).client_nodes)
+        clients = per_node * len(Scenario(spec).client_nodes)
         _positive(spec := msgspec.structs.replace(spec, concurrency=clients))
     has_choice = spec.fault_timing is None and spec.faults and not is_under_load(spec)
-    if has_choice and spec.moves is None and Scenario.of(spec).is_application:
+    if has_choice and spec.moves is None and Scenario(spec).is_application:
         spec = msgspec.structs.replace(spec, fault_timing=default_timing(spec, fields))
     timing_of(spec).check_flags()
     if system.needs_odd and spec.nodes % 2 == 0:
@@ -238,7 +238,7 @@ def resolve(fields: Mapping[str, Any]) -> Spec:
                 f"use --nodes {least} or leave out --faults {kind}"
             )
     # Check the options now, before any time is spent on a run that cannot work.
-    scenario = Scenario.of(spec)
+    scenario = Scenario(spec)
     scenario.timing.check_faults(faults)
     check_first_start(spec)
     _check_patience(scenario)
@@ -310,7 +310,7 @@ def fetch_for(spec: Spec) -> None:
     For simulated containers these are their images. That and a missing driver raise UsageError.
     """
     required_drivers(spec.system)
-    scenario = Scenario.of(spec)
+    scenario = Scenario(spec)
     if scenario.backend.simulates_containers:
         contents.begin_command()
         _assert_has_volumes(scenario)

@@ -56,11 +56,6 @@ class Scenario:
         self.accepted: frozenset[Unusual] = frozenset()
         """The unusual operations that the system takes. They are known once it has started."""
 
-    @classmethod
-    def of(cls, test: Spec | Scenario) -> Scenario:
-        """Return the scenario of a spec. Functions that take a spec can thus be given either."""
-        return test if isinstance(test, Scenario) else cls(test)
-
     @cached_property
     def system(self) -> type[ProcessSystem]:
         """The class of the system under test."""

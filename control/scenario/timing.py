@@ -144,7 +144,6 @@ class Listed(FixedTimes):
     """Faults happen at the times that `fault_plan` lists."""
 
     def check_faults(self, faults: Faults) -> None:
-        """See `FixedTimes`."""
         super().check_faults(faults)
         spec = self.spec
         for number, fault in enumerate(spec.fault_plan, start=1):
@@ -163,11 +162,9 @@ class Rounds(FixedTimes):
 
     @property
     def length(self) -> str:
-        """See `FixedTimes`."""
         return f"{counted(self.spec.fault_rounds or 0, 'round')} within {super().length}"
 
     def check_flags(self) -> None:
-        """See `FixedTimes`."""
         fields = ("fault_interval", "fault_quiet", "fault_plan", "operations")
         if flag := _changed_flag(self.spec, fields):
             raise UsageError(
@@ -176,7 +173,6 @@ class Rounds(FixedTimes):
             )
 
     def generator(self, scenario: Scenario, nemesis: Nemesis, progress: Progress) -> Generator:
-        """See `FixedTimes`."""
         return _in_rounds(self.script, scenario, nemesis, progress)
 
 
@@ -186,14 +182,12 @@ class PivotRounds(Rounds):
     script = pivots.Pivots
 
     def check_flags(self) -> None:
-        """See `FixedTimes`."""
         super().check_flags()
         check_choice("style", str(self.spec.pivots), pivots.STYLES, where="--pivots")
         if self.spec.faults_at_once is not None:
             raise UsageError("--pivots, --faults-at-once: use only one of them")
 
     def check_faults(self, faults: Faults) -> None:
-        """See `FixedTimes`."""
         if len(self.spec.roles) > 1:
             raise UsageError(
                 "--pivots: cannot be used with several roles, because it needs all nodes to be in "
@@ -208,11 +202,9 @@ class OneAtATime(FixedTimes):
 
     @property
     def length(self) -> str:
-        """See `FixedTimes`."""
         return super().length if self.spec.fault_rounds is None else Rounds(self.spec).length
 
     def check_flags(self) -> None:
-        """See `FixedTimes`."""
         if flag := _changed_flag(self.spec, CLUSTER_FIELDS):
             raise UsageError(
                 f"{flag}: cannot be used with --fault-timing {APPLICATION}, which times the faults "
@@ -220,11 +212,9 @@ class OneAtATime(FixedTimes):
             )
 
     def check_faults(self, faults: Faults) -> None:
-        """See `FixedTimes`."""
         parse_faults(faults, self.spec.node_names, packages_for(self.spec.system))
 
     def generator(self, scenario: Scenario, nemesis: Nemesis, progress: Progress) -> Generator:
-        """See `FixedTimes`."""
         if not isinstance(workload := scenario.workload, PromiseWorkload):
             return _in_rounds(ApplicationRounds, scenario, nemesis, progress)
         planner = workload.main_phase(scenario.options)
@@ -255,7 +245,6 @@ class Moves(FixedTimes):
 
     @property
     def length(self) -> str:
-        """See `FixedTimes`."""
         return f"{counted(len(self.moves), 'move')} within {super().length}"
 
     @property
@@ -350,7 +339,6 @@ class Moves(FixedTimes):
                     )
 
     def check_flags(self) -> None:
-        """See `FixedTimes`."""
         if not (self._backend.is_simulated or self._backend.has_gates):
             raise UsageError(
                 f"--moves: not available on {self._backend.description}, because labrys cannot "
@@ -364,7 +352,6 @@ class Moves(FixedTimes):
             )
 
     def check_faults(self, faults: Faults) -> None:
-        """See `FixedTimes`."""
         spec = self.spec
         if option := checks.decided_option(faults):
             raise UsageError(f"faults: {option}: --moves sets this option itself; leave it out")
@@ -416,11 +403,9 @@ class UnderLoad(OneAtATime):
 
     @property
     def length(self) -> str:
-        """See `FixedTimes`."""
         return f"up to {super().length} under load"
 
     def generator(self, scenario: Scenario, nemesis: Nemesis, progress: Progress) -> Generator:
-        """See `FixedTimes`."""
         load = load_of(
             scenario.workload, scenario.options, self.spec.concurrency, scenario.accepted
         )

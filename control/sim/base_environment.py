@@ -74,7 +74,6 @@ class BaseEnvironment(ABC, Generic[_MachineT]):
         """Nothing to do: machines in memory need no start."""
 
     def address(self, node: str) -> str:
-        """See `Environment`."""
         return self._hosts[node]
 
     @abstractmethod
@@ -98,19 +97,15 @@ class BaseEnvironment(ABC, Generic[_MachineT]):
         """See `Environment`."""
 
     def freeze(self, node: str) -> int:
-        """See `Freezable`."""
         return self.machines[node].freeze()
 
     def thaw(self, node: str) -> bool:
-        """See `Freezable`."""
         return self.machines[node].thaw()
 
     def limit_cpu(self, node: str, share: float | None) -> int:
-        """See `CpuLimited`."""
         return self.awake(node).limit_cpu(share)
 
     def limit_memory(self, node: str, room_bytes: int | None) -> int:
-        """See `MemoryLimited`."""
         return self.awake(node).limit_memory(room_bytes)
 
     def collect_logs(self, node: str, into: Path) -> None:

@@ -62,7 +62,6 @@ class BaseStage:
 
     @contextmanager
     def entered(self) -> Iterator[None]:
-        """See `Stage`."""
         began_s = time.perf_counter()
         token = side_by_side.set(self.world.all_of)
         threshold = gc.get_threshold()
@@ -78,15 +77,12 @@ class BaseStage:
         self._say(Routine(self.world.pace(time.perf_counter() - began_s)))
 
     def clock_ns(self) -> int:
-        """See `Stage`."""
         return self.world.now_ns
 
     def sleep(self, seconds: float) -> None:
-        """See `Stage`."""
         self.world.sleep(seconds)
 
     def crew(self) -> Crew:
-        """See `Stage`."""
         return GreenletCrew(self.world)
 
     def has_not_recovered(self, try_again: Callable[[], object] | None = None) -> None:
@@ -102,7 +98,6 @@ class BaseStage:
         return dict(Counter(state[1] for state in found if state is not None))
 
     def logs_so_far(self) -> dict[str, list[str]]:
-        """See `Stage`."""
         env = simulated(self.env)
         return {node: [*env.log_lines(machine)] for node, machine in env.machines.items()}
 
@@ -119,7 +114,6 @@ class BaseStage:
         return found
 
     def idle(self, seconds: float, events_max: float) -> float:
-        """See `Stage`."""
         world, waited_s = self.world, 0.0
         last_event = world.planned + events_max
         while waited_s < seconds and world.planned < last_event:
@@ -128,7 +122,6 @@ class BaseStage:
         return waited_s
 
     def retransmits_for_s(self) -> float:
-        """See `Stage`."""
         return math.inf
 
     def note_write(self, *, has_succeeded: bool) -> None:
@@ -138,7 +131,6 @@ class BaseStage:
         """See `Stage`."""
 
     def reseed(self, spec: Spec) -> None:
-        """See `Stage`."""
         self.world.seed = spec.seed or 0
         simulated(self.env).network.rng = self.world.stream("network")
 

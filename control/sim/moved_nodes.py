@@ -79,15 +79,12 @@ class SimulatedNodes:
         """By node: its process, and whether that reports its file operations."""
 
     def process(self, node: str) -> object:
-        """See `Nodes`."""
         return self._machines[node].process
 
     def lives(self, node: str) -> int:
-        """See `Nodes`."""
         return self._machines[node].lives
 
     def has_exited(self, node: str) -> bool:
-        """See `Nodes`."""
         return self._machines[node].process is None
 
     def is_up(self, node: str) -> bool:
@@ -98,11 +95,9 @@ class SimulatedNodes:
         """Asking costs a simulated program no time."""
 
     def can_tear(self, node: str, name: str) -> bool:
-        """See `Nodes`."""
         return cast(OwnMachine, self._machines[node]).can_tear(name)
 
     def is_flushed(self, node: str) -> bool:
-        """See `Nodes`."""
         machine = self._machines[node]
         return isinstance(machine, OwnMachine) and not machine.unflushed.writes
 
@@ -113,12 +108,10 @@ class SimulatedNodes:
         """A simulated crash does both by itself."""
 
     def connect(self, watcher: Watcher, members: Sequence[str]) -> None:
-        """See `Nodes`."""
         self._observer, self._members = _ToWatcher(watcher), members
         self._env.network.observer = watcher
 
     def follow(self) -> None:
-        """See `Nodes`."""
         assert self._observer is not None, "it has been connected"
         observer = self._observer
         observer.wants_files = observer.watcher.wants_files
@@ -131,21 +124,17 @@ class SimulatedNodes:
                 process.release(Hold.EVENT)
 
     def hold(self) -> None:
-        """See `Nodes`."""
         for process in self._processes():
             process.hold(Hold.EVENT)
 
     def release(self) -> None:
-        """See `Nodes`."""
         for process in self._processes():
             process.release(Hold.EVENT)
 
     def hurry(self) -> None:
-        """See `Nodes`."""
         self._env.network.hurry()
 
     def disconnect(self) -> None:
-        """See `Nodes`."""
         for process in self._processes():
             if isinstance(process, GuestProcess):
                 process.observe(None)

@@ -119,12 +119,10 @@ class BaseNetwork(ABC):
                 self.world.call_at(self.world.now_ns + MS_NS, timer.fire)
 
     def prepare(self, kind: str) -> dict[str, str]:
-        """See `Net`."""
         self.close(kind)
         return dict.fromkeys(self.nodes.values(), "simulation")
 
     def impair(self, node: str, rule: Rule) -> None:
-        """See `Net`."""
         self.clear(node, rule.kind)
         match rule:
             case Drop():
@@ -141,7 +139,6 @@ class BaseNetwork(ABC):
                 self.muted[node] = rule
 
     def clear(self, node: str, kind: str) -> Counters:
-        """See `Net`."""
         match kind:
             case Drop.kind:
                 self.grudge = {each: peers for each, peers in self.grudge.items() if each != node}
@@ -167,7 +164,6 @@ class BaseNetwork(ABC):
         """See `Net`."""
 
     def close(self, kind: str) -> None:
-        """See `Net`."""
         for node in self.nodes.values():
             self.clear(node, kind)
 

@@ -54,7 +54,6 @@ class GreenletCrew:
         self._news = Signal()
 
     def worker(self, name: str, carry_out: CarryOut) -> GreenletWorker:
-        """See `Crew`."""
         return GreenletWorker(self._world, carry_out, self)
 
     def put(self, answer: Answer) -> None:
@@ -63,11 +62,9 @@ class GreenletCrew:
         self._world.set(self._news)
 
     def take(self) -> Answer | None:
-        """See `Crew`."""
         return self._answers.popleft() if self._answers else None
 
     def wait(self, seconds: float) -> Answer | None:
-        """See `Crew`."""
         if not self._answers:
             self._news = Signal()
             self._world.wait(self._news, round(seconds * SECOND_NS))

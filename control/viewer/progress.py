@@ -20,7 +20,7 @@ class _Event(msgspec.Struct):
 _decoder = msgspec.json.Decoder(_Event)
 
 
-class Progress:
+class CompletionCounter:
     """Counts the completions in a history, each look from where the last one ended."""
 
     def __init__(self) -> None:

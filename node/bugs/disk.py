@@ -64,7 +64,6 @@ class NewUnflushed(_Wrapped):
     """A disk on which new files go unflushed."""
 
     def create(self, path: Path) -> File:
-        """See `Disk`."""
         return _Unflushed(self._disk.create(path))
 
 

@@ -111,14 +111,12 @@ class OsDisk:
     """The disk of this machine."""
 
     def make_directory(self, path: Path) -> None:
-        """See `Disk`."""
         missing = [each for each in (path, *path.parents) if not each.exists()]
         path.mkdir(parents=True, exist_ok=True)
         for each in missing:
             self.flush_directory(each.parent)
 
     def lock(self, path: Path) -> File | None:
-        """See `Disk`."""
         descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
         try:
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -128,30 +126,24 @@ class OsDisk:
         return _OsFile(descriptor)
 
     def names(self, directory: Path) -> list[str]:
-        """See `Disk`."""
         return sorted(os.listdir(directory))
 
     def size(self, path: Path) -> int:
-        """See `Disk`."""
         return path.stat().st_size
 
     def read(self, path: Path, offset: int = 0, size_bytes: int = -1) -> bytes:
-        """See `Disk`."""
         with path.open("rb") as file:
             file.seek(offset)
             return file.read(size_bytes)
 
     def create(self, path: Path) -> File:
-        """See `Disk`."""
         flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_APPEND | os.O_CLOEXEC
         return _OsFile(os.open(path, flags, 0o644))
 
     def open(self, path: Path) -> File:
-        """See `Disk`."""
         return _OsFile(os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC))
 
     def rewrite(self, path: Path, offset: int, data: bytes) -> None:
-        """See `Disk`."""
         # Into a new file: ext4 marks blocks whose first write failed as unwritten. What is written
         # to them again is there until the power fails, and then they read as zeros.
         draft = path.with_name("rewritten")
@@ -171,16 +163,13 @@ class OsDisk:
                 os.fdatasync(file.fileno())
 
     def rename(self, old: Path, new: Path) -> None:
-        """See `Disk`."""
         old.rename(new)
 
     def remove(self, path: Path) -> None:
-        """See `Disk`."""
         with contextlib.suppress(FileNotFoundError):
             path.unlink()
 
     def flush_directory(self, path: Path) -> None:
-        """See `Disk`."""
         descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
         try:
             os.fsync(descriptor)

@@ -5,6 +5,7 @@ from tests.matrix.table import marks_of
 
 from labrys.control.environments.process import State
 from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.testing.nodes import StagedNodes
 
@@ -29,7 +30,9 @@ def test_the_simulated_engine_of_raftkv(tmp_path):
 
 def first_lines_of_a_new_life(fields, folder):
     """Take n1 through all states, each step twice; return what it logs after its second start."""
-    nodes = StagedNodes(resolve({**fields, "faults": ["partition"]}), RunDirectory(folder), print)
+    nodes = StagedNodes(
+        Scenario(resolve({**fields, "faults": ["partition"]})), RunDirectory(folder), print
+    )
     system = nodes.stage.system
 
     def assert_leads_to(state, *steps):

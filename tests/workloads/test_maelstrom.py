@@ -303,9 +303,9 @@ def test_a_topology_links_both_ways(topology: str, links: str) -> None:
 def test_the_nodes_of_another_system_get_the_topology_from_a_client() -> None:
     spec = Spec(workload="maelstrom-broadcast", workload_options={"topology": "line"}, nodes=2)
     nodes = {name: MemoryNode("broadcast") for name in spec.node_names}
-    send_first_requests(Scenario.of(spec), nodes.__getitem__)
+    send_first_requests(Scenario(spec), nodes.__getitem__)
     told = {"type": "topology", "topology": {"n1": ["n2"], "n2": ["n1"]}}
     assert [node.requests for node in nodes.values()] == [[told], [told]]
     refusing = MemoryNode("broadcast", lambda *_: {"type": "error", "code": 10})
     with pytest.raises(ClusterError, match="n1 did not accept topology: not-supported"):
-        send_first_requests(Scenario.of(spec), lambda node: refusing)
+        send_first_requests(Scenario(spec), lambda node: refusing)

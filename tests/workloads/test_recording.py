@@ -211,7 +211,7 @@ def test_only_a_variant_of_a_built_in_workload_inherits_its_promise():
     ],
 )
 def test_bank_is_checked_at_the_level_that_the_system_declares(fields, checker):
-    scenario = Scenario.of(resolve({"env": "netns", "workload": "bank", **fields}))
+    scenario = Scenario(resolve({"env": "netns", "workload": "bank", **fields}))
     assert type(scenario.workload.also_checked(scenario.options)[-1]).__name__ == checker
 
 

@@ -126,7 +126,7 @@ class LogOps(Generator, frozen=True):
         return msgspec.structs.replace(self, positions=positions)
 
 
-class Ending(Generator, frozen=True):
+class LastValue(Generator, frozen=True):
     """Sends a last value to one log, which all `readers` read and all groups receive."""
 
     key: str
@@ -272,7 +272,7 @@ def read_to_the_end(options: LogOptions, concurrency: int, recorded: Iterable[Op
 
     def ending(key: str, threads: Iterable[int]) -> Generator:
         groups = dict.fromkeys(GROUPS, False)
-        return delay(_PAUSE_S, Ending(key, highest[key] + 1, dict.fromkeys(threads, 0), groups))
+        return delay(_PAUSE_S, LastValue(key, highest[key] + 1, dict.fromkeys(threads, 0), groups))
 
     keys, workers = last_used(last.values()), range(concurrency)
     newest, others = keys[:FINAL_KEYS_EVERYWHERE], keys[FINAL_KEYS_EVERYWHERE:]

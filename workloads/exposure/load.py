@@ -81,7 +81,6 @@ class _RegisterLoad:
         self._faults = 0
 
     def next(self, ctx: Context) -> Op | Pending:
-        """See `Planner`."""
         if not ctx.free & CLIENTS_MASK:
             return PENDING
         rng = ctx.rng
@@ -102,7 +101,6 @@ class _RegisterLoad:
         return assign(ctx, self._change(rng))
 
     def ended(self, completion: Op) -> None:
-        """See `Planner`."""
         key, is_ok = str(completion.key), completion.type is OpType.OK
         if completion.process in self._checking:
             self._checking.remove(completion.process)

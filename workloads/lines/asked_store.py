@@ -28,27 +28,21 @@ class AskedStore:
         self.request = messenger.request
 
     def get(self, key: str) -> Any:
-        """See `KeyValue`."""
         return _or_none(lambda: _field(self._ask("read", key=key), "value"))
 
     def put(self, key: str, value: Any) -> None:
-        """See `KeyValue`."""
         self._ask("write", key=key, value=value)
 
     def delete(self, key: str) -> None:
-        """See `KeyValue`."""
         self._ask("delete", key=key)
 
     def cas(self, key: str, expect: Any, value: Any) -> None:
-        """See `KeyValue`."""
         self._ask("cas", key=key, **{"from": expect, "to": value})
 
     def append(self, key: str, value: Any) -> None:
-        """See `KeyValue`."""
         self._ask("append", key=key, value=value)
 
     def add(self, key: str, delta: int) -> Any:
-        """See `KeyValue`."""
         return _field(self._ask("add", key=key, delta=delta), "value", int)
 
     def txn(self, ops: Sequence[Sequence[Any]]) -> Any:
@@ -60,7 +54,6 @@ class AskedStore:
         return done
 
     def attempt(self, f: str, *arguments: Any) -> dict[str, Any]:
-        """See `AnsweringKeyValue`."""
         try:
             return {"ok": getattr(self, f)(*arguments)}
         except _Refusal as refusal:
@@ -69,7 +62,6 @@ class AskedStore:
             return {"mismatch" if f == "cas" else "wrong-type": _field(refusal.answer, "value")}
 
     def watch(self, prefix: str, after: int | None, *, bookmark: bool) -> Any:
-        """See `WatchedKeyValue`."""
         answer = self._ask("watch", prefix=prefix, after=after, bookmark=bookmark)
         changes = _field(answer, "changes", list[list[Any]])
         if any(len(change) not in (1, 2) or type(change[0]) is not int for change in changes):
@@ -77,23 +69,18 @@ class AskedStore:
         return changes
 
     def sql(self, statement: str) -> Any:
-        """See `SqlStore`."""
         return _field(self._ask("sql", statement=statement), "rows", list[list[Any]])
 
     def enqueue(self, key: str, value: Any) -> None:
-        """See `Broker`."""
         self._ask("enqueue", key=key, value=value)
 
     def dequeue(self, key: str) -> Any:
-        """See `Broker`."""
         return _or_none(lambda: _field(self._ask("dequeue", key=key), "value"))
 
     def send(self, key: str, value: Any) -> Any:
-        """See `LogStore`."""
         return _field(self._ask("send", key=key, msg=value), "offset", int)
 
     def read(self, key: str, offset: int) -> Any:
-        """See `LogStore`."""
         answer = self._ask("poll", offsets={key: offset})
         by_key = _field(answer, "msgs", dict[str, _Messages])
         if by_key.keys() - {key}:
@@ -101,11 +88,9 @@ class AskedStore:
         return by_key.get(key, [])
 
     def poll(self, key: str, group: str) -> Any:
-        """See `LogStore`."""
         return _field(self._ask("consume", key=key, group=group), "msgs", _Messages)
 
     def commit(self, key: str, group: str, offsets: list[int]) -> None:
-        """See `LogStore`."""
         self._ask("commit", key=key, group=group, offsets=offsets)
 
     def _ask(self, kind: str, **fields: Any) -> Body:

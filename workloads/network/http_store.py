@@ -130,7 +130,6 @@ class KvClient:
         return total
 
     def attempt(self, f: str, *arguments: Any) -> dict[str, Any]:
-        """See `AnsweringKeyValue`."""
         try:
             return {"ok": getattr(self, f)(*arguments)}
         except RefusedError as refused:

@@ -113,7 +113,6 @@ class FinalPhase:
                 self._learn(op)
 
     def next(self, ctx: Context) -> Op | Pending | None:
-        """See `Planner`."""
         if self._stages is None:
             self._stages, self._deadline_ns = self._in_stages(ctx), ctx.time + self._within_ns
         while not self._ready or self._failures >= self._failures_max:
@@ -144,7 +143,6 @@ class FinalPhase:
         return op
 
     def ended(self, completion: Op) -> None:
-        """See `Planner`."""
         if (call := self._busy.pop(completion.process, None)) is None:
             return
         assert call.sent is not None, "it was in flight"

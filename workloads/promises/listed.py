@@ -87,7 +87,6 @@ class Listed:
         """By process: the names under which the result of its call will be known."""
 
     def next(self, ctx: Context) -> Op | Pending | None:
-        """See `Planner`."""
         while (step := self._plain.op(ctx)) is not None:
             op, rest = step
             if type(op) is not Op:
@@ -103,7 +102,6 @@ class Listed:
         return None
 
     def ended(self, completion: Op) -> None:
-        """See `Planner`."""
         for name in self._open.pop(completion.process, ()):
             if completion.type is OpType.OK:
                 is_id = name[0] == _AS or self._marks[completion.f].method.returns_id

@@ -130,41 +130,33 @@ class MainPhase(Steering):
 
     @property
     def is_checking(self) -> bool:
-        """See `Steering`."""
         return bool(self._checks) or any(call.check for call in self._open.values())
 
     @property
     def can_grow(self) -> bool:
-        """See `Steering`."""
         return not self._growth.is_over
 
     @property
     def lacks_objects(self) -> bool:
-        """See `Steering`."""
         return bool(self._creating and self._writes and not self._hot)
 
     @property
     def conditions(self) -> int:
-        """See `Steering`."""
         return len(self._conditions)
 
     @property
     def is_job_done(self) -> bool:
-        """See `Steering`."""
         return not self._unmet
 
     @property
     def has_reads(self) -> bool:
-        """See `Steering`."""
         return bool(self._reads)
 
     @property
     def has_unanswered(self) -> bool:
-        """See `Steering`."""
         return self._waiting is not None and bool(self._unanswered)
 
     def begin_episode(self, *, is_extreme: bool) -> None:
-        """See `Steering`."""
         super().begin_episode(is_extreme=is_extreme)
         if self._waiting is None:
             self._waiting = {name for name, _ in self._unanswered}
@@ -182,7 +174,6 @@ class MainPhase(Steering):
                 del self._unanswered[name, target]
 
     def renew(self) -> None:
-        """See `Steering`."""
         self._old += self._hot
         self._hot.clear()
         self._checks.clear()
@@ -200,7 +191,6 @@ class MainPhase(Steering):
         self._unchecked.clear()
 
     def check_job(self) -> None:
-        """See `Steering`."""
         if (target := self._last_written) is not None:
             conditions = [mark for mark in self._conditions if target.allows(mark)]
             self._unmet = {(mark.method.name, target.key) for mark in conditions}
@@ -209,7 +199,6 @@ class MainPhase(Steering):
     # ---- `Planner` ----
 
     def next(self, ctx: Context) -> Op | Pending:
-        """See `Planner`."""
         if not ctx.free & CLIENTS_MASK:
             return PENDING
         if self._checks:
@@ -235,7 +224,6 @@ class MainPhase(Steering):
         return self._call(ctx, mark, self._target(mark, chosen))
 
     def ended(self, completion: Op) -> None:
-        """See `Planner`."""
         if (call := self._open.pop(completion.process, None)) is None:
             return
         mark, target = self._marks[completion.f], call.target

@@ -33,14 +33,12 @@ class Planning(Generator, frozen=True):
     performs the call as a new process."""
 
     def op(self, ctx: Context) -> Step | None:
-        """See `Generator`."""
         op = self.planner.next(ctx)
         if type(op) is Op:
             self.planned[ctx.bit_of(op.process)] = op.process
         return None if op is None else (op, self)
 
     def update(self, ctx: Context, event: Op) -> Generator:
-        """See `Generator`."""
         if event.is_client and event.type is not OpType.INVOKE:
             process = self.planned.pop(ctx.bit_of(event.process), event.process)
             self.planner.ended(replace(event, process=process))

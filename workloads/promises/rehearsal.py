@@ -15,8 +15,8 @@ import msgspec
 from labrys.checkers.promises.choices import NewId
 from labrys.checkers.promises.objects import (
     NOT_CREATED,
+    CallOutcome,
     Objects,
-    Outcome,
     State,
     place_in_model,
     taken_by,
@@ -75,7 +75,7 @@ class _Rehearsal:
         self._objects.is_suspicious = True
         self._rng, self._numbers = random.Random(0), itertools.count(1)
 
-    def outcomes(self) -> Iterator[tuple[Mark, Outcome]]:
+    def outcomes(self) -> Iterator[tuple[Mark, CallOutcome]]:
         """Yield how the calls of the operations and queries ended."""
         rng, creating = self._rng, of_kind(self._marks, Kind.CREATES)
         others = of_kind(self._marks, Kind.OPERATION, Kind.QUERY)
@@ -96,7 +96,7 @@ class _Rehearsal:
                     state = outcome.state
                     yield mark, outcome
 
-    def _call(self, state: State, mark: Mark, known: Known) -> Outcome:
+    def _call(self, state: State, mark: Mark, known: Known) -> CallOutcome:
         method, objects = mark.method, self._objects
         arguments = known.arguments(mark, self._rng, self._numbers)
         call = objects.call(method, objects.arguments_text(method.name, arguments))
@@ -106,7 +106,7 @@ class _Rehearsal:
         names = {NewId(number): f"id{next(self._numbers)}" for number in range(count)}
         return self._rng.choice([*map(self._sound, objects.outcomes(state, call, names))])
 
-    def _sound(self, outcome: Outcome) -> Outcome:
+    def _sound(self, outcome: CallOutcome) -> CallOutcome:
         if outcome.mistake is not None:
             raise outcome.mistake
         return outcome

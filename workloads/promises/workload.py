@@ -71,13 +71,11 @@ class PromiseWorkload(Workload[Any], frozen=True, kw_only=True):
         return self.promise.model is not None and not is_keyed
 
     def checker(self, options: PromiseOptions) -> DataChecker:
-        """See `Workload`."""
         if self.promise.model is None:
             return Promises(self.promise, options.eventually_within_s)
         return Workload.checker(self, options)
 
     def client_of(self, options: PromiseOptions, connection: Any) -> PromiseClient:
-        """See `Workload`."""
         return PromiseClient(self.promise, connection)
 
     def main_phase(self, options: PromiseOptions) -> MainPhase:

@@ -26,7 +26,7 @@ class Signal(NamedTuple):
         return f"{self.path!r} is {self.word[:60]}"
 
 
-class Outcome(NamedTuple):
+class RecordedOutcome(NamedTuple):
     """How an operation ended."""
 
     type: OpType
@@ -161,7 +161,7 @@ def is_harmless_error(word: str, *, is_remark: bool = False) -> bool:
     return word.lower() in _NO_ERROR or _usual(word) is _Says.ABSENT
 
 
-def outcome_of(f: str, signals: Sequence[Signal], layout: Layout) -> Outcome:
+def outcome_of(f: str, signals: Sequence[Signal], layout: Layout) -> RecordedOutcome:
     """Return how an operation ended. Raises `Unclear`, `UnclearNo` and `UnknownWord`."""
     signals = [  # in a field that the user has named, to be empty is to be left out
         one._replace(word="null") if one.word == '""' and one[:2] in layout.fields else one
@@ -177,7 +177,7 @@ def outcome_of(f: str, signals: Sequence[Signal], layout: Layout) -> Outcome:
     kind, is_absent = _decided(f, by, layout)
     confirming = (_Says.OK, _Says.ENDED, _Says.ABSENT, _Says.NO)
     confirmed = (one.path for says, one in meanings if says in confirming and one.role != "error")
-    return Outcome(kind, is_absent, frozenset(confirmed))
+    return RecordedOutcome(kind, is_absent, frozenset(confirmed))
 
 
 def _assert_agree(f: str, by: dict[_Says, Signal]) -> None:

@@ -22,7 +22,7 @@ from labrys.checkers.formats.records.layout import (
 )
 from labrys.checkers.formats.records.names import READS, RESULT, SIGNALS, UPDATES, is_harmless
 from labrys.checkers.formats.records.outcome import (
-    Outcome,
+    RecordedOutcome,
     Signal,
     UnclearNo,
     UnknownWord,
@@ -50,7 +50,7 @@ _OF_ONE_KEY: Final = frozenset({"get", "put", "write", "cas"})
 _OUTCOMES_MAX: Final = 10_000
 
 
-class Ending(NamedTuple):
+class Completion(NamedTuple):
     """How an operation ended, and what it returned."""
 
     type: OpType
@@ -87,7 +87,7 @@ class Records:
         self._has_expected |= "expected" in dict(layout.fields)
         self._keys = KeyNames()
         self._names: dict[str, str] = {}
-        self._outcomes: dict[Any, Outcome] = {}
+        self._outcomes: dict[Any, RecordedOutcome] = {}
         self._confirmed: dict[str, dict[frozenset[str], Record]] = {}
         """By function: the sets of fields that said ok, each with the first such record."""
         self._with_value: set[str] = set()
@@ -162,7 +162,7 @@ class Records:
             self._note_value(record, f, has_value=value is not None)
         return value
 
-    def ending(self, record: Record, f: str, asked: Any) -> Ending:
+    def ending(self, record: Record, f: str, asked: Any) -> Completion:
         """Return how an operation ended that was invoked with `asked`."""
         fields, plan, _ = record
         words, error = [], None
@@ -177,7 +177,7 @@ class Records:
         outcome = self._outcomes.get(about) or self._outcome(about)
         if outcome.type is not OpType.OK:
             why = next((word for role, _, word in words if role == "outcome"), None)
-            return Ending(outcome.type, None, why if error is None else error, False)
+            return Completion(outcome.type, None, why if error is None else error, False)
         if plan.others:
             _assert_no_other_outcome(record)
         if not plan.is_ours:
@@ -193,7 +193,9 @@ class Records:
             value = found[0] == "true"
         elif f in READS and not plan.is_ours:
             self._note_value(record, f, has_value=value is not None)
-        return Ending(OpType.OK, value, error if plan.is_ours else None, bool(outcome.confirmed_by))
+        return Completion(
+            OpType.OK, value, error if plan.is_ours else None, bool(outcome.confirmed_by)
+        )
 
     def finished(self, events: Events) -> Events:
         """Return the events with what was concluded from all records. Raises `LineError`."""
@@ -297,7 +299,7 @@ class Records:
             word_is(answer, guess.meaning_of(answer, f, self.layout)),
         )
 
-    def _outcome(self, about: tuple[Any, ...]) -> Outcome:
+    def _outcome(self, about: tuple[Any, ...]) -> RecordedOutcome:
         f, *words = about
         if len(self._outcomes) > _OUTCOMES_MAX:
             self._outcomes.clear()

@@ -242,7 +242,6 @@ class DockerEnvironment(ContainerNodes):
     """Nodes in containers on one internal network."""
 
     def __init__(self, nodes: tuple[str, ...], run_dir: Path, say: Callable[[str], None]) -> None:
-        """See `ContainerNodes`."""
         if len(nodes) >= _CONTROLLER:
             raise UsageError(
                 f"docker: {len(nodes)} nodes are too many; at most {_CONTROLLER - 1} are possible"
@@ -310,7 +309,6 @@ class DockerEnvironment(ContainerNodes):
         return f"{self._subnet}.{self._nodes.index(node) + 1}"
 
     def link_to(self, node: str, argv: Sequence[str]) -> Link:
-        """See `Linking`."""
         return _Exec(node, self.containers[node], argv)
 
     def freeze(self, node: str) -> int:

@@ -104,15 +104,12 @@ class OpenSshLogin:
             self._stack = stack.pop_all()
 
     def open(self) -> "_Process":
-        """See `Login`."""
         return _Process(self._argv)
 
     def is_alive(self) -> bool:
-        """See `Login`."""
         return self._first.is_open()
 
     def close(self) -> None:
-        """See `Login`."""
         self._stack.close()
 
 

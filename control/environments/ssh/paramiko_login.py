@@ -92,7 +92,6 @@ class ParamikoLogin:
             raise
 
     def is_alive(self) -> bool:
-        """See `Login`."""
         transport = self._client.get_transport()
         return transport is not None and transport.is_active()
 

@@ -19,8 +19,8 @@ from labrys.control.experiments.attempt import Ended, run_forked
 from labrys.control.experiments.bisection.commits import commits
 from labrys.control.experiments.bisection.progress import (
     SHOWS_WITHIN,
+    Bisection,
     Conclusion,
-    Progress,
     Revision,
 )
 from labrys.control.experiments.bisection.revisions import Releases, Revisions
@@ -51,7 +51,7 @@ def bisect_and_print(
 ) -> int:
     """Find the first bad release (`version`) or commit (`git`); return the exit code.
 
-    Ends after `tries` runs; see `Progress` for `kind` and `confirm`. Raises
+    Ends after `tries` runs; see `Bisection` for `kind` and `confirm`. Raises
     UsageError for a test that cannot run.
     """
     say = partial(click.echo, err=as_json)
@@ -70,7 +70,7 @@ def bisect_and_print(
         names = revisions.names
         say(text.first_line(msgspec.to_builtins(spec)))
         say(f"bisect     {len(names)} {revisions.noun}s, {names[0]} to {names[-1]}")
-        progress = Progress(names, kind=kind, confirm=confirm)
+        progress = Bisection(names, kind=kind, confirm=confirm)
         stack.enter_context(interruption.installed())
         count = 0
         while (revision := progress.next()) is not None and count < tries:
@@ -117,7 +117,7 @@ def _with_seed(spec: Spec, revision: Revision, count: int) -> Spec:
 
 
 def _run(
-    progress: Progress,
+    progress: Bisection,
     revisions: Revisions,
     revision: Revision,
     spec: Spec,
@@ -180,7 +180,7 @@ def _show(revision: Revision, ended: Ended | None, spec: Spec, *, as_json: bool)
     )
 
 
-def _table(progress: Progress, noun: str, conclusion: Conclusion) -> Iterator[str]:
+def _table(progress: Bisection, noun: str, conclusion: Conclusion) -> Iterator[str]:
     """Yield a line for each revision that was tried, and where the report of the culprit is."""
     yield f"\n{noun:<12}invalid" + (f" ({progress.kind})" if progress.kind else "")
     for each in progress.revisions:

@@ -69,7 +69,7 @@ class Conclusion(msgspec.Struct, frozen=True):
     exit_code: int
 
 
-class Progress:
+class Bisection:
     """The state of a search over revisions in order, the good end first."""
 
     def __init__(

@@ -56,7 +56,6 @@ class Releases:
         self.names: Sequence[str] = in_order[in_order.index(first) : in_order.index(last) + 1]
 
     def prepare(self, name: str, spec: Spec) -> Spec:
-        """See `Revisions`."""
         options = {**spec.system_options, "version": name}
         fetch(spec.system, spec.env, options)
         return msgspec.structs.replace(spec, system_options=options)

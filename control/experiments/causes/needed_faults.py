@@ -36,7 +36,7 @@ from labrys.control.judging.failures.names import (
     sentences_of,
 )
 from labrys.control.report.page import write_report
-from labrys.control.run.lifecycle import Outcome
+from labrys.control.run.lifecycle import RunOutcome
 from labrys.control.scenario.scenario import Scenario
 from labrys.control.scenario.stored import spec_of
 from labrys.control.spec.spec import Spec
@@ -67,7 +67,7 @@ def can_be_narrowed(spec: Spec, name: str) -> bool:
 
     Not in a cluster, where one bug shows under other faults in each seed.
     """
-    scenario = Scenario.of(spec)
+    scenario = Scenario(spec)
     is_of_promise = name.partition(":")[0] not in _NAMED_BY_PLACE
     return is_of_promise and scenario.backend.is_simulated and scenario.is_application
 
@@ -179,8 +179,8 @@ def unexplained(results: Results, given: Collection[str]) -> list[str]:
 
 
 def with_narrow_names(
-    outcome: Outcome, given: Collection[str], stop: threading.Event, player: Player | None = None
-) -> Outcome:
+    outcome: RunOutcome, given: Collection[str], stop: threading.Event, player: Player | None = None
+) -> RunOutcome:
     """Find the causes of those failures of a run that the user has `given` narrower names for."""
     due = unexplained(outcome.results, given)
     if not [

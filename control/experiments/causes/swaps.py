@@ -75,7 +75,7 @@ def _swaps_of_faults(
             swapped = [_swapped(spec, f, other, s.nodes) for f, s in zip(faults, hit, strict=True)]
             yield Swap(other, nodes, _with_room(spec, faults, swapped))
     # A fault of a dependency also interrupts its caller.
-    callers = Scenario.of(spec).client_nodes
+    callers = Scenario(spec).client_nodes
     if {*nodes}.isdisjoint(callers) and spec.roles and _can_hit(spec, "kill", callers):
         kills = [
             PlannedFault(at_s=each.at_s, hold_s=0.1, kind="kill", options={"targets": [[*callers]]})
@@ -100,7 +100,7 @@ def _swaps_of_faults(
 
 def called_nodes(spec: Spec) -> tuple[str, ...]:
     """Return the nodes of the roles that others depend on, such as a database."""
-    roles = dependencies_of(Scenario.of(spec).deployed_system)
+    roles = dependencies_of(Scenario(spec).deployed_system)
     return tuple(node for node in spec.node_names if role_of(node) in roles)
 
 
@@ -114,7 +114,7 @@ def crashed_at_rest(spec: Spec, kind: str, nodes: Sequence[str]) -> tuple[Spec, 
 
 
 def _can_hit(spec: Spec, kind: str, nodes: Sequence[str]) -> bool:
-    package, system = packages_for(spec.system)[kind], Scenario.of(spec).deployed_system
+    package, system = packages_for(spec.system)[kind], Scenario(spec).deployed_system
     roles = {*map(role_of, nodes)}
     is_cut = kind != "partition" or len(nodes) < spec.nodes
     return is_cut and roles.isdisjoint({*package.spared(system), *package.out_of_reach(system)})

@@ -111,7 +111,7 @@ def look(
     violation = moments.violation
     until_ns = None if wish.until is None else moments.named(wish.until, "--until")
     # A line of a log has only milliseconds, but an invariant tells when it is broken.
-    has_invariants = not Scenario.of(spec).backend.runs_programs
+    has_invariants = not Scenario(spec).backend.runs_programs
     is_at_invariant = bool(
         wish.until == VIOLATION and has_invariants and violation and violation.log_line
     )
@@ -235,7 +235,7 @@ def _page(
     focus = Focus()
     if violation is not None:
         focus = Focus(violation.sentence, violation.at_ns, violation.ops, violation.log_line)
-    scenario = Scenario.of(spec)
+    scenario = Scenario(spec)
     diagram = diagram_of(
         trace,
         traced.from_events(lambda all_: all_.during(trace.since_ns, trace.until_ns, focus.ops)),
@@ -275,7 +275,6 @@ class _Halt:
         self._suspect = suspect
 
     def act(self, env: BaseEnvironment[Any], session: Session) -> bool:
-        """See `Stop`."""
         now = seconds(env.world.now_ns)
         self.nodes = [machine.inspect() for machine in env.machines.values()]
         shown = [each for each in self.nodes if self._debug in (None, each.node)]
@@ -298,7 +297,6 @@ class _Halt:
         return True
 
     def at_first_line(self, machine: BaseMachine[Any], session: Session) -> None:
-        """See `Stop`."""
         if machine.name != self._debug:
             return
         self._begun_ns = machine.born_ns

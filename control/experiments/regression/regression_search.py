@@ -45,7 +45,7 @@ from labrys.control.judging.failures.suspects import is_otherwise_valid, unknown
 from labrys.control.judging.failures.triage import Judgement, Standing, triage
 from labrys.control.report.page import write_report
 from labrys.control.report.terminal import text
-from labrys.control.run.lifecycle import Outcome
+from labrys.control.run.lifecycle import RunOutcome
 from labrys.control.spec.spec import Spec
 from labrys.control.store.results import Results
 
@@ -59,14 +59,14 @@ _WORK: Final = 5_000
 
 
 def searched_around(
-    exact: Outcome,
+    exact: RunOutcome,
     spec: Spec,
     runs_dir: Path,
     interruption: Interruption,
     say: Callable[[str], None],
     *,
     accept: Callable[[dict[str, str]], None] | None = None,
-) -> Outcome:
+) -> RunOutcome:
     """Return the run that decides a test, given the run of its `exact` steps.
 
     For a simulated regression test, that may be a variation. If the steps no longer fit the
@@ -120,7 +120,7 @@ class _Search:
 
     def __init__(
         self,
-        exact: Outcome,
+        exact: RunOutcome,
         spec: Spec,
         player: Player,
         interruption: Interruption,
@@ -135,16 +135,16 @@ class _Search:
         self._known = known_bugs()
         self.hidden: dict[str, str] = {}
         """The first headline of each known bug that a variation has shown."""
-        self._by_sort: dict[str, list[Outcome]] = {WIDE: [], NEAR: [], _OTHER: []}
+        self._by_sort: dict[str, list[RunOutcome]] = {WIDE: [], NEAR: [], _OTHER: []}
         self._conclusive: Counter[str] = Counter()
-        self._stand_ins: list[Outcome] = []
+        self._stand_ins: list[RunOutcome] = []
         self._other_kinds: list[str] = []
         """The faults that the test lacks, and that conclusive variations have had."""
         self._left_out: set[str] = set()
         """The crashes in which the system loses its data even when it is idle."""
-        self.played: list[Outcome] = []
+        self.played: list[RunOutcome] = []
 
-    def decide(self) -> Outcome:
+    def decide(self) -> RunOutcome:
         """Play the variations that are due, and return the run that decides the test."""
         suspect = None
         for variation, sort in self._due_variations():
@@ -189,7 +189,7 @@ class _Search:
             done.append(due)
             yield due, _OTHER
 
-    def _leave_out_crashes(self, failed: Outcome) -> bool:
+    def _leave_out_crashes(self, failed: RunOutcome) -> bool:
         """Stop adding the crashes of a failed variation that the system does not survive at rest.
 
         Returns whether there are any.
@@ -224,21 +224,21 @@ class _Search:
             return True
         return sum(work_of(each.run, each.results) for each in self.played) < _WORK
 
-    def _play(self, variation: Spec, sort: str) -> Outcome | None:
+    def _play(self, variation: Spec, sort: str) -> RunOutcome | None:
         """Run a variation. Returns None if the system refuses its faults."""
         if (outcome := self._run(variation)) is not None:
             self.played.append(outcome)
             self._by_sort[sort].append(outcome)
         return outcome
 
-    def _run(self, spec: Spec) -> Outcome | None:
+    def _run(self, spec: Spec) -> RunOutcome | None:
         try:
             outcome = self._player.play(spec, self._interruption, to_the_end=bool(self._known))
         except UsageError:
             return None
         return with_narrow_names(outcome, self._known, self._interruption.asked)
 
-    def _count(self, variation: Spec, sort: str, outcome: Outcome) -> None:
+    def _count(self, variation: Spec, sort: str, outcome: RunOutcome) -> None:
         """Count a variation without a new bug, if it is conclusive."""
         results = outcome.results
         if not is_otherwise_valid(results):
@@ -250,7 +250,7 @@ class _Search:
         self._conclusive[sort] += 1
         self._other_kinds += [k for k in variation.fault_kinds if k not in self._spec.fault_kinds]
 
-    def _without_failure(self) -> Outcome:
+    def _without_failure(self) -> RunOutcome:
         """Return the run that decides a test whose variations have shown nothing wrong."""
         sort = WIDE if self._by_sort[WIDE] else NEAR
         if sort == NEAR:
@@ -271,7 +271,7 @@ class _Search:
         return self._exact if self._is_missed or not tried else tried[-1]
 
 
-def _is_invalid(outcome: Outcome) -> bool:
+def _is_invalid(outcome: RunOutcome) -> bool:
     return outcome.results.verdict is Verdict.INVALID
 
 
@@ -282,6 +282,6 @@ def _has_met_events(results: Results, spec: Spec) -> bool:
     return aimed <= {each["kind"] for each in events if each["came"]}
 
 
-def _interrupted(outcome: Outcome) -> Outcome:
+def _interrupted(outcome: RunOutcome) -> RunOutcome:
     results = msgspec.structs.replace(outcome.results, verdict=Verdict.UNKNOWN, interrupted=True)
     return msgspec.structs.replace(outcome, results=results, exit_code=EXIT_INTERRUPTED)

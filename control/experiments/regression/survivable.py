@@ -22,7 +22,7 @@ _CRASHES: Final = tuple(kind for kind in USUAL if fault_kind(kind).ends_process)
 
 def survivable_kinds(spec: Spec) -> list[str]:
     """Return the kinds that a simulated test can inject, the most common ones first."""
-    backend = Scenario.of(spec).backend
+    backend = Scenario(spec).backend
     has_signals = not backend.runs_programs or requirements.obstacle() is None
     return [
         kind
@@ -34,7 +34,7 @@ def survivable_kinds(spec: Spec) -> list[str]:
 
 def promised_kinds(spec: Spec) -> list[str]:
     """Return the kinds that the system, its project and the test all allow, on any machine."""
-    scenario, packages = Scenario.of(spec), packages_for(spec.system)
+    scenario, packages = Scenario(spec), packages_for(spec.system)
     listed = _of_project()
     named = scenario.system.survives_faults if listed is None else listed
     # Rarer kinds are added only if the system or its project lists them.
@@ -50,7 +50,7 @@ def how_to_leave_out(spec: Spec, struck: Collection[str]) -> str:
     condition, unwanted = f"need not survive {' or '.join(struck)}", struck
     if {*struck} & {*_CRASHES} - {"power"} and _may_be_cache(spec):
         condition, unwanted = "may lose its data in a restart", _CRASHES
-        if Scenario.of(spec).system.keeps_data_s == math.inf:
+        if Scenario(spec).system.keeps_data_s == math.inf:
             condition += ", although it sets keeps_data_s = math.inf"
     kept = ", ".join(kind for kind in promised_kinds(spec) if kind not in unwanted)
     return f"if the system {condition}, put this line in the test: variation_faults: [{kept}]"
@@ -65,7 +65,7 @@ def doubtful_kinds(spec: Spec) -> set[str]:
     """
     if _has_list(spec):
         return set()
-    may_be_cache = _may_be_cache(spec) and Scenario.of(spec).system.keeps_data_s != math.inf
+    may_be_cache = _may_be_cache(spec) and Scenario(spec).system.keeps_data_s != math.inf
     return ({*_CRASHES} if may_be_cache else {"power"}) - {*spec.fault_kinds}
 
 
@@ -74,14 +74,14 @@ def fair_options(spec: Spec, kind: str) -> dict[str, Any]:
     options: dict[str, Any] = {"optional": True} if spec.moves is None else {}  # Moves refuse it.
     if kind == "disk":
         options["modes"] = [fuse.ERROR, fuse.FULL, fuse.READONLY]
-    if kind == "power" and Scenario.of(spec).backend.runs_programs:
+    if kind == "power" and Scenario(spec).backend.runs_programs:
         options["expire_s"] = volume.WRITEBACK_S
     return options
 
 
 def _has_list(spec: Spec) -> bool:
     """Whether the user has listed the faults to survive. labrys writes `variation_faults`."""
-    return _of_project() is not None or Scenario.of(spec).system.survives_faults is not None
+    return _of_project() is not None or Scenario(spec).system.survives_faults is not None
 
 
 def _may_be_cache(spec: Spec) -> bool:

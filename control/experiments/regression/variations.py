@@ -141,7 +141,7 @@ def _with_all_faults(spec: Spec, left_out: Collection[str]) -> Iterator[_Fields]
 
 def thread_delays(spec: Spec) -> _Fields:
     """Return the fields that delay threads where they synchronize, if that is possible."""
-    backend = Scenario.of(spec).backend
+    backend = Scenario(spec).backend
     if not (backend.is_simulated and backend.runs_programs) or requirements.obstacle():
         return {}
     return {"stall_every": spec.stall_every} if spec.stall_every else {**RACING_THREADS}
@@ -269,7 +269,7 @@ def _options(spec: Spec, kind: str, turn: int) -> _Fields:
         return options | {"at": [events.MAINTENANCE], "within_writes": writes}
     if turn % 2:
         return options  # the default is a mix of all events
-    sees_files = not event_options.obstacle(events.FILE, Scenario.of(spec).backend)
+    sees_files = not event_options.obstacle(events.FILE, Scenario(spec).backend)
     more = _OF_CRASHES if kind in ("kill", "power") and sees_files else [events.REQUEST]
     return options | {"at": _distinct([*at, *more]), "optional": True}
 

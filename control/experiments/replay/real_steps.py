@@ -82,7 +82,7 @@ class RealSteps:
     def __init__(self, run: RunDirectory, env: str) -> None:
         """Raise UsageError if the system cannot run there."""
         self._listed, self._env = with_listed_steps(run), env
-        self._scenario = Scenario.of(in_environment(replace(self._listed, fault_plan=[]), env))
+        self._scenario = Scenario(in_environment(replace(self._listed, fault_plan=[]), env))
         self._sees_files = issubclass(
             self._scenario.system, KeepsData
         ) and not event_options.obstacle(events.FILE, self._scenario.backend)

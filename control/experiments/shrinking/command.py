@@ -91,7 +91,7 @@ def shrink_and_print(
     run = find_run(reference, runs_dir)
     results = _results_of(run)
     assert_can_repeat(run, lambda line: click.echo(f"shrink     {line}", err=as_json))
-    if Scenario.of(spec_of(run)).backend.is_simulated:  # Each real try does so itself.
+    if Scenario(spec_of(run)).backend.is_simulated:  # Each real try does so itself.
         fetch_for(spec_of(run))
     failure = _chosen(results, failure_name)
     found = first_finding(failure, run, results)
@@ -113,7 +113,7 @@ def shrink_and_print(
             say_line("long run   those do not show the failure, so all of the run is shrunk")
             began_s = time.monotonic()
         sighting = sighting_of(failure, run, results) or found[1]
-        backend = Scenario.of(spec_of(run)).backend
+        backend = Scenario(spec_of(run)).backend
         is_simulated = backend.is_simulated
         if not is_simulated and jobs is not None and jobs > 1:
             click.echo("note: --jobs has no effect, because real runs go one at a time", err=True)

@@ -18,7 +18,7 @@ _EVENTS_MAX: Final = 600
 
 def at_first_proof(run: RunDirectory, sighting: Sighting) -> Sighting:
     """Return a sighting without the later operations that only confirm it."""
-    history, scenario = run.read_history(), Scenario.of(spec_of(run))
+    history, scenario = run.read_history(), Scenario(spec_of(run))
     if not sighting.ops or len(history.ops) > _EVENTS_MAX:
         return sighting
     onlooker = Onlooker(scenario.workload, scenario.options, None, lambda _: None, lambda _: None)

@@ -73,7 +73,7 @@ def examine_in_simulator(
     stop = Deadline(interruption.asked, min(until_s, time.monotonic() + _SEARCH_MAX_S))
     spec = spec_of(run)
     # A script that was written for other machines would mistake this one's ports for its node's.
-    is_foreign = is_file(spec.system) and not Scenario.of(spec).backend.shares_files
+    is_foreign = is_file(spec.system) and not Scenario(spec).backend.shares_files
     with temporary_folder("twin") as folder, scripts.offline(is_foreign):
         try:
             with status("trying the failure in the simulator"):
@@ -102,7 +102,7 @@ def _to_simulate(run: RunDirectory, name: str) -> Failure:
 
 def _needs_black_box(run: RunDirectory, failure: Failure) -> bool:
     """Whether an invariant would end a simulated run before its clients could see this failure."""
-    scenario = Scenario.of(spec_of(run))
+    scenario = Scenario(spec_of(run))
     has_invariants = not backend_for(SIM.env, scenario.spec.system, scenario.system).runs_programs
     return has_invariants and all(failure.checker != it.name for it in scenario.system.checkers())
 
@@ -182,7 +182,7 @@ def _simulated_tests(run: RunDirectory, failure: Failure) -> Iterator[Spec]:
     if listed and isinstance(once := listed.moves, list):
         repeated = replace(listed, moves=once * max(2, _MOVES // len(once)))
         tests, rounds = [*[listed, repeated] * _SEEDS_OF_MOVES, tests[0]], _ROUNDS_OF_MOVES
-    is_real = not Scenario.of(spec).backend.is_simulated
+    is_real = not Scenario(spec).backend.is_simulated
     is_unwatched = spec.no_invariants or (is_real and _needs_black_box(run, failure))
     for turn in range(rounds):
         for place, each in enumerate(tests):

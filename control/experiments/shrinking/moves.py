@@ -190,7 +190,7 @@ class MoveSearch:
     def _drop_workers(self) -> None:
         """Each worker adds a final read. A burst may need one for each write at every node."""
         spec = self.best.spec
-        nodes = len(Scenario.of(spec).client_nodes)
+        nodes = len(Scenario(spec).client_nodes)
         longest = max(move.burst for move in self._moves)
         for count in (1, 2, nodes, nodes * max(longest, 1), nodes * (longest + 1)):
             if count >= spec.concurrency or self._attempt(_with_workers(spec, count)):

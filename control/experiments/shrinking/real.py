@@ -82,7 +82,6 @@ class _Trials(Trials):
     """Trials whose result ends at the failure."""
 
     def search(self, spec: Spec, tries: int) -> Found | None:
-        """See `Trials`."""
         found = super().search(spec, tries)
         return None if found is None else until_failure(found)
 

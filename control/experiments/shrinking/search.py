@@ -79,7 +79,7 @@ class Search:
         self._tries = 1
         self._parts_max: int | None = _PARTS_MAX
         self._is_simulated = backend_of(found.spec.env).is_simulated
-        self._is_application = Scenario.of(found.spec).is_application
+        self._is_application = Scenario(found.spec).is_application
 
     def run(self) -> None:
         """Remove what can be removed, until no step finds anything with `tries_max` seeds.
@@ -151,7 +151,7 @@ class Search:
         """Whether a test lacks what the failure is known to need, so that a try would be wasted."""
         if self._needs_faults and not spec.fault_plan:
             return True
-        promise, key = Scenario.of(self.best.spec).declared.promise, self.best.sighting.key
+        promise, key = Scenario(self.best.spec).declared.promise, self.best.sighting.key
         if promise is None or key is None:
             return False
         creators = {method.name for method in promise.of_kind(Kind.CREATES)}
@@ -343,7 +343,7 @@ class Search:
         # Nodes with operations first: with fewer workers there are fewer final reads.
         spec = self.best.spec
         for nodes, is_one_each in product(
-            (smaller.by_mention(spec), Scenario.of(spec).client_nodes), (True, False)
+            (smaller.by_mention(spec), Scenario(spec).client_nodes), (True, False)
         ):
             candidate = smaller.on_nodes(spec, nodes, is_one_worker_each=is_one_each)
             if candidate.concurrency < spec.concurrency and self._polish(candidate):

@@ -110,7 +110,7 @@ def by_mention(spec: Spec) -> list[str]:
     With roles, those that serve clients, in their order.
     """
     if spec.roles:
-        return [*Scenario.of(spec).client_nodes]
+        return [*Scenario(spec).client_nodes]
     count: Counter[str] = Counter()
     for each in operations_of(spec):
         count[spec.node_names[each.worker % spec.nodes]] += 1000
@@ -125,7 +125,7 @@ def on_nodes(spec: Spec, kept: Sequence[str], *, is_one_worker_each: bool = Fals
     Operations on other nodes are left out, and faults without a target. There are as many workers
     as the operations need, or one for each node. With roles all nodes stay, with their names.
     """
-    served = Scenario.of(spec).client_nodes
+    served = Scenario(spec).client_nodes
     names = dict(zip(kept, spec.node_names, strict=False))
     if spec.roles:
         names = {node: node for node in spec.node_names}

@@ -29,7 +29,7 @@ def stand_in_for(
 ) -> RunDirectory | None:
     """Return such a run, if one begins within these times, and say what has been tried."""
     spec, is_long = spec_of(run), run.is_long()
-    is_real, found = not Scenario.of(spec).backend.is_simulated, None
+    is_real, found = not Scenario(spec).backend.is_simulated, None
     if is_long:
         say("long run   trying the operations and faults around the failure")
     if is_real or is_long:

@@ -45,7 +45,7 @@ from labrys.control.hunt.dask.own_files import OwnFiles, own_files
 from labrys.control.hunt.dask.visitor import Visitor
 from labrys.control.hunt.trial import Hunted, RunAll, Trial
 from labrys.control.hunt.workers.under_way import in_words
-from labrys.control.hunt.workers.watch import Watch
+from labrys.control.hunt.workers.watch import HuntStop
 from labrys.control.report.page import write_report
 from labrys.control.run.branches.shared_stop import SharedStop
 from labrys.control.scenario.rerun import rerun_command
@@ -98,7 +98,7 @@ def dask_pool(
             hunt = _new_name()
             images = ImageSender(client, hunt, own.rehearsal.contents if own else {}, folder)
             workers = _Workers(client, address, trial, runs_dir, own, images.supply, hunt)
-            if isinstance(asked, Watch):
+            if isinstance(asked, HuntStop):
                 asked.doing = workers.doing
             try:
                 yield partial(workers.run_all, asked)

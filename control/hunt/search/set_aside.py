@@ -9,6 +9,7 @@ from labrys.control.base.choices import check_choice
 from labrys.control.errors import UsageError
 from labrys.control.judging.failures.names import ERROR, broader_name, in_plain_words
 from labrys.control.judging.judge import checkers_of
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 
 _OF_NODES: Final = ("logs", "properties", "agreement")
@@ -30,7 +31,9 @@ def assert_can_match(names: Iterable[str], specs: Iterable[Spec]) -> None:
     """Raise UsageError for a name that no failure of these tests can have."""
     checkers = {ERROR, "liveness"}
     for spec in specs:
-        checkers |= {one.name for one in checkers_of(spec) if getattr(one, "_can_convict", True)}
+        checkers |= {
+            one.name for one in checkers_of(Scenario(spec)) if getattr(one, "_can_convict", True)
+        }
         checkers.update(() if spec.no_invariants else _OF_NODES)
     for name in names:
         where = f"--set-aside {name}"

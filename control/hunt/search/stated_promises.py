@@ -42,7 +42,7 @@ def lines(spec: Spec, *, chooses_faults: bool) -> list[str]:
 
     Raises UsageError if no fault is left to choose.
     """
-    system, packages = Scenario.of(spec).deployed_system, packages_for(spec.system)
+    system, packages = Scenario(spec).deployed_system, packages_for(spec.system)
     name, found = system.__name__, []
     if system.allows_stale_reads and "level" not in spec.workload_options:
         found.append(

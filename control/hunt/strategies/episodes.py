@@ -64,7 +64,6 @@ class Purpose(NamedTuple):
     grow_to: int = 0
 
     def fits(self, subject: Subject) -> bool:
-        """See `Strategy`."""
         if self.grow_to:  # The order of the seeds must not depend on the workload of one of them.
             return any(map(subject.can_grow, workloads_for(subject.spec.system).values()))
         if self.is_fresh:
@@ -78,7 +77,6 @@ class Purpose(NamedTuple):
         return {} if self.grow_to or turn % 3 == 1 else {"append": 300, "set": 30}
 
     def draw(self, seed: Draw) -> Fields:
-        """See `Strategy`."""
         subject, episodes = seed.subject, self._episodes(seed)
         faults = {kind: self._options(subject, kind, count) for kind, count in episodes.items()}
         fields = seed.fields(self._sizes(seed, sum(episodes.values()))) | seed.faults(faults)

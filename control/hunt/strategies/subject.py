@@ -79,7 +79,7 @@ class Subject:
     def __init__(self, spec: Spec, asked_for: Collection[str]) -> None:
         """`asked_for` names the fields that no seed may change."""
         self.spec = spec
-        self.scenario = Scenario.of(spec)
+        self.scenario = Scenario(spec)
         self.asked_for = frozenset(asked_for).union(f for f in _TIMINGS if getattr(spec, f))
         self.fixed_nodes = self.scenario.system.only_nodes
         """The number of nodes, unless each seed may choose it."""
@@ -299,7 +299,7 @@ def only_by_name(spec: Spec) -> list[str]:
     nodes are other machines, any fault's own code runs on this one, outside a view. Listing a fault
     in `survives_faults` selects it, unless it needs commands that the nodes' containers cannot run.
     """
-    scenario, faults, own = Scenario.of(spec), faults_in_file_of(spec.system), users_kinds(spec)
+    scenario, faults, own = Scenario(spec), faults_in_file_of(spec.system), users_kinds(spec)
     system, listed = scenario.system, scenario.system.survives_faults or ()
     acting = [kind for kind in own if kind in faults and acts_on_machines(faults[kind], system)]
     if is_simulated(spec) or scenario.backend.shares_files:

@@ -17,7 +17,7 @@ from labrys.control.hunt.search.first_run import FIRST_RUN
 from labrys.control.hunt.strategies.full import WRITING_MAX_S
 from labrys.control.hunt.trial import FINDINGS, Hunted, RunAll, Trial
 from labrys.control.hunt.workers.under_way import of_first
-from labrys.control.hunt.workers.watch import Watch
+from labrys.control.hunt.workers.watch import HuntStop
 from labrys.control.run.deployment.turn import Turn
 from labrys.control.store.run_directory import RunDirectory
 
@@ -26,7 +26,7 @@ _POLL_S: Final = 0.2
 
 @contextmanager
 def real_pool(
-    jobs: int, trial: Trial, runs_dir: Path, interruption: Interruption, stop: Watch
+    jobs: int, trial: Trial, runs_dir: Path, interruption: Interruption, stop: HuntStop
 ) -> Iterator[RunAll]:
     """Yield a function that runs `jobs` seeds at a time.
 
@@ -45,7 +45,7 @@ class _Pool:
     """In Docker, one more seed than `jobs` is under way, and waits for its `Turn`."""
 
     def __init__(
-        self, jobs: int, trial: Trial, runs_dir: Path, interruption: Interruption, stop: Watch
+        self, jobs: int, trial: Trial, runs_dir: Path, interruption: Interruption, stop: HuntStop
     ) -> None:
         self._trial, self._runs_dir = trial, runs_dir
         self._interruption, self._stop = interruption, stop

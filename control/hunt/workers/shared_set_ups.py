@@ -22,7 +22,7 @@ _SEEDS: Final = 20
 
 def with_shared_set_up(spec: Spec) -> Spec:
     """Return the test of a seed with the set-up of its neighbours, if that saves time."""
-    scenario = Scenario.of(spec)
+    scenario = Scenario(spec)
     backend, system = scenario.backend, scenario.system
     is_of_programs = backend.is_simulated and backend.runs_programs and backend.has_network
     is_cluster = spec.nodes > 1 and not scenario.is_application

@@ -9,7 +9,7 @@ from labrys.control.base.terminal import show_status
 from labrys.control.hunt.tally import Tally
 
 
-class Watch(threading.Event):
+class HuntStop(threading.Event):
     """The request to stop a hunt, which a signal or the end of its time makes.
 
     Every pool looks at it several times a second, and each look also renews the line of progress.

@@ -22,7 +22,6 @@ class PackedTransactions(msgspec.Struct, frozen=True):
     checker: Transactions
 
     def judge(self, events: EventFile, evidence: Evidence) -> CheckResult:
-        """See `Strategy`."""
         if events.keyed is None and is_keyed(events.plain()) is not False:
             raise Unfit("its keys may be in its values")
         result = run_within_memory(_OfFile(self.checker, events), History(()), evidence)

@@ -33,7 +33,7 @@ LIMIT_NAMES: Final = {
 }
 
 
-class Ending(StrEnum):
+class EndOfWait(StrEnum):
     """How a wait ended."""
 
     IN_TIME = "in-time"
@@ -46,7 +46,7 @@ class Wait(msgspec.Struct, frozen=True):
     """A wait that went beyond the usual time limit."""
 
     awaited: Awaited
-    ending: Ending
+    ending: EndOfWait
     waited_s: float
     """Includes skipped time."""
     limit_s: float

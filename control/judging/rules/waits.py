@@ -20,7 +20,7 @@ from labrys.control.judging.rules.remarks import (
     LIMIT_NAMES,
     Awaited,
     Creations,
-    Ending,
+    EndOfWait,
     Wait,
     duration_text,
 )
@@ -61,7 +61,7 @@ def accept_slow_recovery(results: Results, facts: Facts) -> Results:
 def doubt_interrupted_wait(results: Results, facts: Facts) -> Results:
     """Do not blame background work for which the run was interrupted before its time was up."""
     wait, found = _waits(facts).get(Awaited.WORK), results.get(Promises.name)
-    if wait is None or found is None or wait.ending is not Ending.INTERRUPTED:
+    if wait is None or found is None or wait.ending is not EndOfWait.INTERRUPTED:
         return results
     if {finding.kind for finding in found.findings} != {NEVER_HELD}:
         return results
@@ -79,7 +79,7 @@ def add_notes(results: Results, facts: Facts) -> Results:
             wait
             and found
             and _is_simulated(facts)
-            and wait.ending in (Ending.TOO_LATE, Ending.NEVER)
+            and wait.ending in (EndOfWait.TOO_LATE, EndOfWait.NEVER)
         ):
             findings = (_with_end(one, wait) if one.kind == kind else one for one in found.findings)
             amended[name] = msgspec.structs.replace(found, findings=tuple(findings))
@@ -98,7 +98,7 @@ def add_notes(results: Results, facts: Facts) -> Results:
 def _waits(facts: Facts) -> dict[Awaited, Wait]:
     """Return, for each thing, the wait that was in vain, or else the longest one."""
     waits = [remark.wait for _, remark in facts.overview.remarks if remark.wait]
-    waits.sort(key=lambda wait: (wait.ending is not Ending.IN_TIME, wait.waited_s))
+    waits.sort(key=lambda wait: (wait.ending is not EndOfWait.IN_TIME, wait.waited_s))
     return {wait.awaited: wait for wait in waits}
 
 
@@ -112,7 +112,7 @@ def _recovery_s(results: Results, facts: Facts) -> float | None:
         undone_ns = max(undone_ns, facts.overview.served_before_heal_ns)
     before_s = max(0, healed_ns - undone_ns) / 1e9
     if wait := _waits(facts).get(Awaited.RECOVERY):
-        return before_s + wait.waited_s if wait.ending is Ending.IN_TIME else None
+        return before_s + wait.waited_s if wait.ending is EndOfWait.IN_TIME else None
     if not _is_simulated(facts):  # A busy machine may explain a short delay.
         return None
     after_s = (facts.overview.served_after_heal_ns - healed_ns) / 1e9
@@ -123,7 +123,7 @@ def _slow(
     waits: dict[Awaited, Wait], results: Results, facts: Facts
 ) -> Iterator[tuple[Awaited, float]]:
     for awaited in (Awaited.START_UP, Awaited.WORK):
-        if (wait := waits.get(awaited)) and wait.ending is Ending.IN_TIME:
+        if (wait := waits.get(awaited)) and wait.ending is EndOfWait.IN_TIME:
             yield awaited, wait.waited_s
     stall = _data(results, _liveness.NAME).get("stall", {})
     has_ended = "not_recovered" not in _data(results, _liveness.NAME)
@@ -143,7 +143,7 @@ def _data(results: Results, name: str) -> dict[str, Any]:
 
 def _with_end(finding: Finding, wait: Wait) -> Finding:
     after, limit = duration_text(wait.waited_s), duration_text(wait.limit_s)
-    is_late = wait.ending is Ending.TOO_LATE
+    is_late = wait.ending is EndOfWait.TOO_LATE
     if wait.awaited is Awaited.WORK:
         end = f"It held only after about {after}" if is_late else f"It never held within {after}"
     else:

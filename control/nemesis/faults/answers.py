@@ -127,7 +127,6 @@ class Answers(EventFault, AimedRuleFault):
         return Outcome(done=outcome.done | said, errors=outcome.errors)
 
     def applied_text(self, plan: Mapping[str, Any]) -> str:
-        """See `AimedRuleFault`."""
         return "answers no client"
 
     def _choose(self, target: Target, rng: random.Random) -> dict[str, Any]:

@@ -42,7 +42,6 @@ class Bandwidth(EventFault, AimedRuleFault):
     _net_kind = net.Limit.kind
 
     def applied_text(self, plan: Mapping[str, Any]) -> str:
-        """See `AimedRuleFault`."""
         return f"receives at {plan['kbit_s']:g} kbit/s"
 
     def shows_effect(self, facts: Mapping[str, Any]) -> bool:

@@ -67,7 +67,6 @@ class Delay(EventFault, AimedRuleFault):
         return settled | {"order": plan["order"]}
 
     def applied_text(self, plan: Mapping[str, Any]) -> str:
-        """See `AimedRuleFault`."""
         return f"receives {plan['delay_ms']:g} ms late"
 
     def shows_effect(self, facts: Mapping[str, Any]) -> bool:

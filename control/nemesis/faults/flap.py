@@ -45,7 +45,6 @@ class Flap(AimedRuleFault):
         return {**super().plan(turn, seed), "seed": f"{seed}/{turn}"}
 
     def applied_text(self, plan: Mapping[str, Any]) -> str:
-        """See `AimedRuleFault`."""
         return f"links from peers go up and down every {plan['flap_ms']:g} ms"
 
     def _rule(self, node: str, plan: Mapping[str, Any]) -> net.Rule:

@@ -48,7 +48,6 @@ class Fragment(AimedRuleFault):
         return super().plan(turn, seed) | {"to_clients": self.options.to_clients}
 
     def applied_text(self, plan: Mapping[str, Any]) -> str:
-        """See `AimedRuleFault`."""
         return "transfers data in pieces"
 
     def _rule(self, node: str, plan: Mapping[str, Any]) -> net.Rule:

@@ -42,7 +42,6 @@ class Loss(EventFault, AimedRuleFault):
     _net_kind = net.Lose.kind
 
     def applied_text(self, plan: Mapping[str, Any]) -> str:
-        """See `AimedRuleFault`."""
         return f"loses {plan['percent']:g} % of packets"
 
     def _rule(self, node: str, plan: Mapping[str, Any]) -> net.Rule:

@@ -48,7 +48,6 @@ class Pause(EventFault, ProcessFault):
     """The node of each stalled thread, and what releases the thread."""
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
-        """See `EventFault`."""
         is_of_thread = isinstance(self.options, _PauseOptions) and self.options.thread
         return super().plan(turn, seed) | ({"thread": True} if is_of_thread else {})
 

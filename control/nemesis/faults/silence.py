@@ -36,7 +36,6 @@ class Silence(AimedRuleFault):
         return super().plan(turn, seed) | {"seed": f"{seed}/{turn}"}
 
     def applied_text(self, plan: Mapping[str, Any]) -> str:
-        """See `AimedRuleFault`."""
         return "has a silent connection, if it keeps any open"
 
     def shows_effect(self, facts: Mapping[str, Any]) -> bool:

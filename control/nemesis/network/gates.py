@@ -131,7 +131,6 @@ class Gates(IptablesNet):
             self.tell([node], "drop_data")
 
     def prepare(self, kind: str) -> dict[str, str]:
-        """See `Net`."""
         if kind in _OWN_KINDS:
             return dict.fromkeys(self._env.nodes, _MECHANISM)
         return super().prepare(kind)
@@ -152,13 +151,11 @@ class Gates(IptablesNet):
             self.tell(self._env.nodes, "delay", address, *how)
 
     def clear(self, node: str, kind: str) -> Counters:
-        """See `Net`."""
         if kind not in _OWN_KINDS:
             return super().clear(node, kind)
         return self._heal(node) if kind == Drop.kind else self._end_delay(node)
 
     def close(self, kind: str) -> None:
-        """See `Net`."""
         if kind not in _OWN_KINDS:
             super().close(kind)
 

@@ -39,7 +39,6 @@ class MessageFault(AimedRuleFault):
 
     @classmethod
     def refusal(cls, system: type, given: Mapping[str, Any]) -> str | None:
-        """See `FaultPackage`."""
         if not getattr(system, "_speaks_lines", False):
             return (
                 "this fault only works with --system maelstrom, whose messages pass through labrys"
@@ -53,7 +52,6 @@ class MessageFault(AimedRuleFault):
         return super().plan(turn, seed) | how
 
     def applied_text(self, plan: Mapping[str, Any]) -> str:
-        """See `AimedRuleFault`."""
         percent, within_ms = plan["percent"], plan["within_ms"]
         return f"receives {percent:g} % of messages {self._how} up to {within_ms:g} ms later"
 

@@ -23,7 +23,6 @@ class SilentChain:
         """By node: the peer of the connection that `clear` has not reported yet."""
 
     def prepare(self) -> dict[str, str]:
-        """See `Chain`."""
         return self.chain.prepare()
 
     def silence(self, node: str, seed: str) -> None:

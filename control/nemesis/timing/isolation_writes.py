@@ -22,14 +22,12 @@ class IsolationWrites(Generator, frozen=True):
     is_cutting: bool = False
 
     def op(self, ctx: Context) -> Step | None:
-        """See `Generator`."""
         step = self.child.op(
             replace(ctx, free=ctx.free & ~self.workers) if self.is_cutting else ctx
         )
         return step and (step[0], replace(self, child=step[1]))
 
     def update(self, ctx: Context, event: Op) -> Generator:
-        """See `Generator`."""
         is_cutting = self.is_cutting
         if event.process != NEMESIS:
             if self.steering.writers:

@@ -195,14 +195,12 @@ class WithOwedFaults(Generator, frozen=True):
     """Returns what follows, given the rest of `child`."""
 
     def op(self, ctx: Context) -> Step | None:
-        """See `Generator`."""
         if (step := self.owed.op(self.child, ctx)) is None:
             return None if self.then is None else self.then(self.child).op(ctx)
         op, child = step
         return op, self if child is self.child else WithOwedFaults(child, self.owed, self.then)
 
     def update(self, ctx: Context, event: Op) -> Generator:
-        """See `Generator`."""
         if event.process == NEMESIS:
             self.owed.see(event)
         child = self.child.update(ctx, event)

@@ -90,24 +90,19 @@ inside() { pid=$(docker inspect -f '{{.State.Pid}}' $1) && shift && nsenter -n -
         yield fenced(script, "sh")
 
     def address(self, node: str) -> str:
-        """See `Namespaces`."""
         return f"$(address {_container(node)})"
 
     def inside(self, node: str) -> str:
-        """See `Namespaces`."""
         return f"inside {_container(node)}"
 
     def launcher(self, node: str) -> tuple[str, ...]:
-        """See `Namespaces`."""
         return ()
 
     def signal(self, node: str, name: str) -> str:
-        """See `Namespaces`."""
         verb = {"KILL": "kill", "TERM": "stop", "STOP": "pause", "CONT": "unpause"}[name]
         return f"docker {verb} {_container(node)}"
 
     def start_again(self, node: str) -> str:
-        """See `Namespaces`."""
         return f"docker start {_container(node)}"
 
 

@@ -74,7 +74,7 @@ class Branches:
 
         Returns None if the run has to start from nothing.
         """
-        scenario = Scenario.of(spec)
+        scenario = Scenario(spec)
         if not set_up.can_be_shared(scenario) or interruption.asked.is_set():
             return None
         make = partial(_SetUp, scenario, parts, interruption, timeout_s)

@@ -14,7 +14,6 @@ class Overtime(Generator, frozen=True):
     ends_ns: int | None = None
 
     def op(self, ctx: Context) -> Step | None:
-        """See `Generator`."""
         ends_ns = ctx.time + self.length_ns if self.ends_ns is None else self.ends_ns
         if (step := self.child.op(ctx)) is None:
             return None
@@ -27,5 +26,4 @@ class Overtime(Generator, frozen=True):
         return (PENDING, rest) if ctx.threads & ~ctx.free & CLIENTS_MASK else None
 
     def update(self, ctx: Context, event: Op) -> Generator:
-        """See `Generator`."""
         return Overtime(self.child.update(ctx, event), self.length_ns, self.ends_ns)

@@ -88,7 +88,6 @@ class Supervision:
         return any(count >= _CRASH_LOOP for count in self._crashes.values())
 
     def expect_exit(self, node: str, within_s: float) -> None:
-        """See `Supervising`."""
         self._expected_until_s[node] = self._now_s + within_s
         if within_s and not self._is_running:
             self._run_in_background()

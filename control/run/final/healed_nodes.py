@@ -68,7 +68,6 @@ class HealedNodes:
         return frozenset(self._deployment.system.lost)
 
     def patience_s(self, usual_s: float) -> float:
-        """See `Recovery.patience_s`."""
         return self._begun.patience_s(usual_s)
 
     def begin_wait(self) -> None:

@@ -15,7 +15,7 @@ from labrys.control.errors import NotHealthyError
 from labrys.control.judging.rules.remarks import (
     LIMIT_NAMES,
     Awaited,
-    Ending,
+    EndOfWait,
     Remark,
     Wait,
     duration_text,
@@ -163,18 +163,18 @@ class Waiting:
                 self._sleep(_POLL_S)
             is_last = self.now_s - began_s >= _REAL_LIMIT.allowed_s
             is_over = not self._give_up() and attempt(is_last)
-        ending = Ending.INTERRUPTED if self._give_up() else Ending.NEVER
-        self._note(awaited, Ending.IN_TIME if is_over else ending, _REAL_LIMIT)
+        ending = EndOfWait.INTERRUPTED if self._give_up() else EndOfWait.NEVER
+        self._note(awaited, EndOfWait.IN_TIME if is_over else ending, _REAL_LIMIT)
         return is_over
 
     def _healthy_within_s(self, part: ProcessSystem | None) -> float:
         return self._scenario.system.healthy_within_s
 
-    def _note(self, awaited: Awaited, ending: Ending, limit: _Limit) -> None:
+    def _note(self, awaited: Awaited, ending: EndOfWait, limit: _Limit) -> None:
         waited_s = round(self.now_s - self._began_s[awaited], 3)
         wait = Wait(awaited, ending, waited_s, limit.allowed_s)
         self._remark(Remark(wait=wait))
-        if ending is not Ending.IN_TIME:
+        if ending is not EndOfWait.IN_TIME:
             self.failed[awaited] = wait
 
 
@@ -201,7 +201,6 @@ class Patience(Waiting):
         glance: Callable[[], bool] | None = None,
         part: ProcessSystem | None = None,
     ) -> bool:
-        """See `Waiting`."""
         if not (self.can_skip and self.has_patience(awaited, part)):
             return super().outlast(awaited, attempt, glance, part)
         limit, began_s = _LIMITS[awaited], self.now_s
@@ -224,18 +223,18 @@ class Patience(Waiting):
             if not (is_over or self._give_up()):
                 self.idle(LATE_S, math.inf)
                 is_over = attempt(True)
-        ending = Ending.IN_TIME
+        ending = EndOfWait.IN_TIME
         if not is_over:
             is_late = glance is not None and self._repeat(glance, began_s, limit.watched_s)
-            ending = Ending.TOO_LATE if is_late else Ending.NEVER
-            ending = Ending.INTERRUPTED if self._give_up() else ending
+            ending = EndOfWait.TOO_LATE if is_late else EndOfWait.NEVER
+            ending = EndOfWait.INTERRUPTED if self._give_up() else ending
         self._note(awaited, ending, limit)
         return is_over
 
     def note_end(self, awaited: Awaited) -> None:
         """Record that a wait has just ended well, although it did not need `outlast`."""
         if self.can_skip and self.has_patience(awaited):
-            self._note(awaited, Ending.IN_TIME, _LIMITS[awaited])
+            self._note(awaited, EndOfWait.IN_TIME, _LIMITS[awaited])
 
     def await_start(self, part: ProcessSystem, timeout_s: float) -> bool:
         """Wait until a role is healthy for the first time; see `ProcessSystem.await_healthy`."""

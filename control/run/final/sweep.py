@@ -32,7 +32,6 @@ class Sweep:
         return f"{error_code(failure)}{' '.join(example(failure).split())}"
 
     def next(self, ctx: Context) -> Op | Pending | None:
-        """See `Planner`."""
         if self._answered_ns is None:
             self._answered_ns = ctx.time
         if not ctx.free:
@@ -53,7 +52,6 @@ class Sweep:
         return begun
 
     def ended(self, completion: Op) -> None:
-        """See `Planner`."""
         op = self._in_flight.pop(completion.process)
         if completion.type is OpType.OK or (op.f, error_code(completion)) == ("read", "not-found"):
             self._answered_ns, self._failures_in_row = completion.time, 0

@@ -22,7 +22,7 @@ def undo_own(run: RunDirectory, env: Environment) -> Callable[[str], None]:
     if not kinds:
         return lambda node: None
     spec = spec_of(run)
-    system = Scenario.of(spec).system_on(env)
+    system = Scenario(spec).system_on(env)
     own = faults_in_file_of(spec.system)
     faults = [own[kind](as_written(system)) for kind in sorted(kinds & own.keys())]
 

@@ -44,7 +44,6 @@ class OnNode:
         self._await(node_logs.READY)
 
     def end(self) -> Collection[str]:
-        """See `Following`."""
         try:
             names: list[str] = json.loads(self._await(node_logs.ENDED, asks=node_logs.LAST))
         finally:
@@ -100,7 +99,6 @@ class Simulated:
         machine.on_turn = self._follower.look
 
     def end(self) -> Collection[str]:
-        """See `Following`."""
         self._follower.look(is_last=True)
         return self._follower.matched
 

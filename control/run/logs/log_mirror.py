@@ -65,7 +65,6 @@ class Mirrored:
         self._thread.start()
 
     def end(self) -> Collection[str]:
-        """See `Following`."""
         self._ended.set()
         self._thread.join()
         self._supervisor.log_readers[self._node].remove(self)
@@ -90,7 +89,6 @@ class Mirrored:
             rest_s = max(_MIRROR_EVERY_S, _MIRROR_REST * (time.monotonic() - began_s))
 
     def catch_up(self, *, is_starting: bool) -> None:
-        """See `LogReader`."""
         if is_starting:
             self._try_to_look()
             self._try_to_look()  # This shows that the files were at rest, should they be replaced.
@@ -162,14 +160,12 @@ class BesideContainer(OnNode):
         self._supervisor.log_readers.setdefault(node, []).append(self)
 
     def catch_up(self, *, is_starting: bool) -> None:
-        """See `LogReader`."""
         life = self._supervisor.life(self._node).number
         process.let_follower_catch_up(
             self._env, self._node, self._name, life, is_starting=is_starting
         )
 
     def end(self) -> Collection[str]:
-        """See `Following`."""
         self._supervisor.log_readers[self._node].remove(self)
         return super().end()
 

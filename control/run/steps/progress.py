@@ -17,7 +17,7 @@ from labrys.control.store.files.samples import append_sample
 _INTERVAL_S: Final = 1.0
 
 
-class Progress:
+class ProgressLog:
     """Counts the operations of a run, and writes a line each second and at each new phase."""
 
     def __init__(self, run_dir: Path) -> None:

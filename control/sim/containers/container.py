@@ -134,7 +134,6 @@ class ContainerMachine(OwnMachine):
         super().kill()
 
     def has_exited(self, code: int | None = None) -> None:
-        """See `OwnMachine`."""
         self.exit_code, policy = code, self.service.restart
         if code or self.is_node:  # a job is meant to end
             super().has_exited(code)

@@ -44,7 +44,6 @@ class ContainersEnvironment(OwnEnvironment):
         guests: Guests,
         say: Callable[[str], None],
     ) -> None:
-        """See `OwnEnvironment`."""
         super().__init__(
             world, nodes, started_at, system_folder, guests, self._launch, addresses=addresses
         )
@@ -72,11 +71,9 @@ class ContainersEnvironment(OwnEnvironment):
         """See `Surroundings`."""
 
     def shares_volumes(self, machine: str) -> bool:
-        """See `Surroundings`."""
         return False
 
     def shares_network(self, machine: str) -> bool:
-        """See `Surroundings`."""
         return False
 
     def checksum_of_services(self) -> str:
@@ -182,12 +179,10 @@ class ComposeEnvironment(ContainersEnvironment):
         return service_of_entry(service.entry)
 
     def shares_volumes(self, machine: str) -> bool:
-        """See `Surroundings`."""
         mounts = self._project.members[machine].service.mounts
         return any(len(self._project.users_of(m)) > 1 for m in mounts if isinstance(m, Volume))
 
     def shares_network(self, machine: str) -> bool:
-        """See `Surroundings`."""
         return self._containers[machine].host in self.tcp.sharing
 
     def collect_logs(self, node: str, into: Path) -> None:
@@ -235,5 +230,4 @@ class ImageEnvironment(ContainersEnvironment):
         return [self.address(name)] if name in self.nodes else []
 
     def name_at(self, asker: str, address: str) -> str | None:
-        """See `Surroundings`."""
         return next((node for node in self.nodes if self.address(node) == address), None)

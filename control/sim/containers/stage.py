@@ -30,7 +30,6 @@ class ContainersStage(OwnStage):
         )
 
     def versions(self) -> dict[str, str]:
-        """See `Stage`."""
         return super().versions() | {
             "settings and mounted files of the containers": self.own_env.checksum_of_services()
         }

@@ -24,11 +24,9 @@ class SimAge(Age):
         self._traffic = Traffic()
 
     def steer(self, steering: Steering) -> None:
-        """See `Age`."""
         self._traffic.steering = steering
 
     def see(self, op: Op, *, is_write: bool) -> None:
-        """See `Age`."""
         self._traffic.see(op, is_write=is_write)
 
     def apply(self, planned: Planned) -> Outcome:

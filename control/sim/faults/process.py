@@ -39,7 +39,6 @@ class SimStorm(RestartStorm):
     """Kills and restarts processes many times."""
 
     def make(self, node: str, up_s: float, seed: str) -> Storm:
-        """See `RestartStorm`."""
         return _SimStorm(simulated(self.env).world, self.system, node, up_s, seed, self.down)
 
 

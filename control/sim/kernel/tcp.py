@@ -133,7 +133,6 @@ class OwnNetwork(BaseNetwork):
         return {}
 
     def impair(self, node: str, rule: Rule) -> None:
-        """See `BaseNetwork`."""
         super().impair(node, rule)
         if isinstance(rule, Fragment):
             self._fragmenting[node] = rule
@@ -142,7 +141,6 @@ class OwnNetwork(BaseNetwork):
             self._silence(node, Random(rule.seed))
 
     def clear(self, node: str, kind: str) -> Counters:
-        """See `BaseNetwork`."""
         if kind == Silence.kind and node in self._silenced_peers:
             return {"connections": {self._silenced_peers.pop(node): 1}}
         if kind != Fragment.kind or not self._fragmenting.pop(node, None):
@@ -198,7 +196,6 @@ class OwnNetwork(BaseNetwork):
         return [data[start:end] for start, end in pairwise([0, *cuts, size])]
 
     def drops(self, sender: str, target: str) -> bool:
-        """See `BaseNetwork`."""
         return self._are_peers(sender, target) and super().drops(sender, target)
 
     def is_lost(self, sender: str, target: str) -> bool:
@@ -245,7 +242,6 @@ class OwnNetwork(BaseNetwork):
         return leaves_ns + self.latency_ns(sender, target)
 
     def reset(self, node: str) -> dict[str, int]:
-        """See `BaseNetwork`."""
         died: dict[str, int] = {}
         for connection, peer in self._connections_of(node):
             died[peer] = died.get(peer, 0) + 1

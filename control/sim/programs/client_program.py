@@ -71,7 +71,6 @@ class _Place:
         self.upload = partial(_call_labrys, "env.upload")
 
     def python(self, node: str) -> str:
-        """See `Environment`."""
         return sys.executable
 
 

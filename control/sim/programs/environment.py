@@ -167,7 +167,6 @@ class OwnEnvironment(BaseEnvironment[OwnMachine]):
         return [*self.machines.values(), *self._others.values(), self.clients]
 
     def home(self, node: str) -> str:
-        """See `Environment`."""
         return f"{PLACE}/{node}"
 
     def log_dir(self, node: str) -> str:

@@ -133,7 +133,6 @@ class OwnMachine(BaseMachine[GuestProcess]):
 
     @property
     def sockets(self) -> Sockets | None:
-        """See `Host`."""
         return None if self.process is None else self.process.sockets
 
     # ---- the disk -----------------------------------------------------------------------------

@@ -67,7 +67,6 @@ class OwnProcess(GuestProcess):
         return BUSY_S
 
     def kill(self) -> None:
-        """See `GuestProcess`."""
         if self.is_alive and not self._has_begun:
             # It computes since the fork: only once it waits are its files the same in each run.
             with suppress(BlockingIOError, ConnectionError):

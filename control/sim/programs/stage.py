@@ -24,25 +24,24 @@ class OwnStage(BaseStage):
 
     def __init__(
         self,
-        spec: Spec | Scenario,
+        scenario: Scenario,
         say: Callable[[str], None],
-        _native: Native | None = None,
-        _stop: Callable[[], None] = lambda: None,
+        native: Native | None = None,
+        stop: Callable[[], None] = lambda: None,
     ) -> None:
         """Create and enter it in the same greenlet. Without the kernel only Python can run."""
-        scenario = Scenario.of(spec)
         spec = scenario.spec
         super().__init__(spec, say)
         system = simulated_system(spec.system, scenario.deployed_system)
         self.guests = Guests(
-            _native,
+            native,
             for_nodes=_has_native_nodes(spec),
             for_clients=spec.native or system._has_native_clients,
         )
         self.env = self.own_env = self._environment(scenario, system_file(spec.system).parent)
         self.system = scenario.construct(system, self.env)
         self.packages = scenario.faults_on(self.system, VARIANTS)
-        self._stop = _stop
+        self._stop = stop
         for machine in self.own_env.machines.values():
             machine.on_flood = partial(self._end_flood, machine)
 
@@ -51,7 +50,6 @@ class OwnStage(BaseStage):
         return OwnEnvironment(self.world, nodes, self.started_at, system_folder, self.guests)
 
     def versions(self) -> dict[str, str]:
-        """See `Stage`."""
         native = self.guests.native
         files = {"files of the program": self.own_env.checksum}
         if self.own_env.client_checksum:

@@ -193,42 +193,35 @@ class SimDisk:
         return SimFile(self, Inode(), on_close=lambda: self._locks.discard(path))
 
     def names(self, directory: Path) -> list[str]:
-        """See `Disk`."""
         self.fail("read")
         return sorted(path.name for path in self.names_now if path.parent == directory)
 
     def size(self, path: Path) -> int:
-        """See `Disk`."""
         return len(self._inode(path).content)
 
     def read(self, path: Path, offset: int = 0, size_bytes: int = -1) -> bytes:
-        """See `Disk`."""
         self.fail("read")
         content = self._inode(path).content
         return bytes(content[offset:] if size_bytes < 0 else content[offset : offset + size_bytes])
 
     def create(self, path: Path) -> "SimFile":
-        """See `Disk`."""
         self.step("create")
         inode = Inode()
         self._change(path.parent, "link", path, inode)
         return SimFile(self, inode)
 
     def open(self, path: Path) -> "SimFile":
-        """See `Disk`."""
         inode = self._inode(path)
         self.fail("open")
         return SimFile(self, inode)
 
     def rewrite(self, path: Path, offset: int, data: bytes) -> None:
-        """See `Disk`."""
         inode = self._inode(path)
         self.step("rewrite")
         inode.rewrite(offset, offset + len(data))
         SimFile(self, inode).flush()
 
     def rename(self, old: Path, new: Path) -> None:
-        """See `Disk`."""
         self.step("rename")
         inode = self._inode(old)
         self._tell("rename {} to {}", inode, new.name)
@@ -239,14 +232,12 @@ class SimDisk:
         self.names_now.pop(old, None)
 
     def remove(self, path: Path) -> None:
-        """See `Disk`."""
         if path in self.names_now:
             self.step("remove")
             self._tell("remove {}", self.names_now[path])
             self._change(path.parent, "unlink", path, None)
 
     def flush_directory(self, path: Path) -> None:
-        """See `Disk`."""
         self.step("flush_directory")
         if self.lies is not None and self.lies():
             return
@@ -290,7 +281,6 @@ class SimFile:
         self._on_close = on_close
 
     def append(self, data: bytes | memoryview) -> None:
-        """See `File`."""
         disk = self._disk
         try:
             disk.step("append")
@@ -312,7 +302,6 @@ class SimFile:
         disk._tell("write {}", self._inode)
 
     def flush(self) -> None:
-        """See `File`."""
         try:
             self._disk.fail_flush(self._inode)
             self._disk.step("flush")
@@ -323,7 +312,6 @@ class SimFile:
         self._disk.flush(self._inode)
 
     def cut(self, size_bytes: int) -> None:
-        """See `File`."""
         self._disk.step("cut")
         inode = self._inode
         self._disk._tell("truncate {} to {} bytes", inode, size_bytes)
@@ -333,7 +321,6 @@ class SimFile:
         self._disk.flush(inode)
 
     def close(self) -> None:
-        """See `File`."""
         self._on_close()
 
 

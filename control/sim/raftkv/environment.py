@@ -7,7 +7,7 @@ from labrys.control.environments.base import Output
 from labrys.control.environments.supervisor import Launch
 from labrys.control.errors import InternalError
 from labrys.control.sim.base_environment import BaseEnvironment, nodes_by_host
-from labrys.control.sim.raftkv.invariants.watch import Watch
+from labrys.control.sim.raftkv.invariants.watch import InvariantWatch
 from labrys.control.sim.raftkv.machine import Machine
 from labrys.control.sim.raftkv.network import Network
 from labrys.control.sim.simulator import World
@@ -19,7 +19,7 @@ class SimEnvironment(BaseEnvironment[Machine]):
     """Simulated machines that run the engine of raftkv."""
 
     def __init__(
-        self, world: World, nodes: tuple[str, ...], started_at: datetime, watch: Watch
+        self, world: World, nodes: tuple[str, ...], started_at: datetime, watch: InvariantWatch
     ) -> None:
         network = Network(world, nodes_by_host(nodes))
         super().__init__(
@@ -29,15 +29,12 @@ class SimEnvironment(BaseEnvironment[Machine]):
         self.supervisor = SimSupervisor(self, _start_engine)
 
     def home(self, node: str) -> str:
-        """See `Environment`."""
         return "/labrys"
 
     def log_dir(self, node: str) -> str:
-        """See `Environment`."""
         return "/labrys/log"
 
     def python(self, node: str) -> str:
-        """See `Environment`."""
         return "python3"
 
     def run(self, node: str, script: str, *, timeout_s: float = 10.0) -> Output:

@@ -42,7 +42,6 @@ class SimSession(requests.Session):
         self.mount("http://", self._adapter)
 
     def request(self, method: Any, url: Any, **how: Any) -> requests.Response:  # type: ignore[override]
-        """See `requests.Session.request`."""
         # Some versions of `Session.get` pass `params=None`.
         how = {name: value for name, value in how.items() if value is not None}
         if not how.keys() <= _PLAIN:

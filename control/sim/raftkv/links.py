@@ -43,7 +43,6 @@ class Links:
     # ---- labrys.node.runtime.Peers -------------------------------------------------------
 
     def send(self, peer: NodeId, message: Message) -> bool:
-        """See `Peers`."""
         link = self._outgoing.get(peer)
         if link is None:
             if (tracer := self._world.tracer) is not None:
@@ -55,7 +54,6 @@ class Links:
         return True
 
     def update(self, addresses: Mapping[NodeId, Address]) -> None:
-        """See `Peers`."""
         me = self._process.name
         for node, address in addresses.items():
             if node != me and self._known(node) != address:

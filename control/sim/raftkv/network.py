@@ -33,7 +33,6 @@ class Network(BaseNetwork):
         """The processes that accept connections from peers."""
 
     def prepare(self, kind: str) -> dict[str, str]:
-        """See `Net`."""
         if kind == Mute.kind:
             raise MachineError(
                 "the `answers` fault is not available for the simulated raftkv, because its "

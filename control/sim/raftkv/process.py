@@ -186,13 +186,11 @@ class Process(Inbox):
     # ---- labrys.node.runtime.Runtime ------------------------------------------------
 
     def new_id(self) -> int:
-        """See `Runtime`."""
         return self.rng.getrandbits(62)
 
     def connect(
         self, on_message: Callable[[NodeId, Message], None], on_lost: Callable[[NodeId], None]
     ) -> Links:
-        """See `Runtime`."""
         self.on_message = on_message
         self.on_lost = on_lost
         return self.links
@@ -204,12 +202,10 @@ class Process(Inbox):
         on_failure: Callable[[Exception], None],
         on_full: Callable[[DiskFull | None], None],
     ) -> "Writer":
-        """See `Runtime`."""
         self.writer = Writer(self, storage, on_done, on_failure, on_full)
         return self.writer
 
     def work_aside(self, work: Callable[[], T], done: Callable[[Future[T]], None]) -> None:
-        """See `Runtime`."""
         future: Future[T] = Future()
 
         def carry_out() -> None:
@@ -239,13 +235,11 @@ class Process(Inbox):
         self._world.call_at(due_ns, self.deliver_beside, finish)
 
     def end(self, code: int) -> None:
-        """See `Runtime`."""
         self._world.call_soon(self.deliver, self._exit, code)
 
     # ---- labrys.node.runtime.Scheduler ---------------------------------------------------
 
     def call_later(self, delay: float, callback: Callable[[], object], /) -> ProcessTimer:
-        """See `Scheduler`."""
         return ProcessTimer(self, delay, callback)
 
     # ---- clients ------------------------------------------------------------------------------

@@ -33,7 +33,6 @@ class SimRaftKv(RaftKv):
         """Nothing to install."""
 
     def client(self, node: str, access: Access, **how: Any) -> KvClient:
-        """See `RaftKv`."""
         if access.has_session:
             how["sleep"] = self.sleep
         how |= {"session": self._make_session, "clock": self.monotonic_s}

@@ -22,7 +22,6 @@ class ProcessTimer:
         self._wait(delay_s)
 
     def cancel(self) -> None:
-        """See `Timer`."""
         self._callback = None
 
     def _wait(self, delay_s: float) -> None:

@@ -47,7 +47,6 @@ class Writer:
         """After a failure nothing more is written: the thread of the real writer ends."""
 
     def submit(self, job: Job) -> None:
-        """See `LogWriter`."""
         if job[0] is None and not self.waiting and not self.under_way:
             if job[1]:
                 self._on_done([job], [])
@@ -55,7 +54,6 @@ class Writer:
         self.submit_chore(job)
 
     def submit_chore(self, chore: Job | Chore) -> None:
-        """See `LogWriter`."""
         self.waiting.append(chore)
         if not self.under_way:
             self._begin()

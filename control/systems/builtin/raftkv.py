@@ -91,17 +91,14 @@ class RaftKv(ProcessSystem):
 
     @classmethod
     def probes(cls) -> Sequence[str]:
-        """See `ProcessSystem`."""
         return tuple(probe.label for probe in Probe)
 
     @classmethod
     def aims(cls) -> Mapping[str, Aim]:
-        """See `ProcessSystem`."""
         return AIMS
 
     @classmethod
     def swarm_options(cls, *, with_limits: bool) -> Mapping[str, tuple[Option, ...]]:
-        """See `ProcessSystem`."""
         return {**SYSTEM_OPTIONS, **LIMITS} if with_limits else SYSTEM_OPTIONS
 
     @classmethod

@@ -66,7 +66,6 @@ class CommandClient:
         self._await_init(START_S if margin_s is None else margin_s - 2 * _GRACE_S)
 
     def request(self, body: Mapping[str, Any]) -> Body:
-        """See `Messenger`."""
         process = self._await_init(self._access.left_s() / 2)
         if self._init_due_s is not None:
             raise UnavailableError(CLIENT_STARTS, "it has not answered init yet", reconnects=True)

@@ -24,7 +24,6 @@ class Once(ProcessSystem):
             super().start(node)
 
     def state(self, node: str) -> State:
-        """See `ProcessSystem`."""
         return State.RUNNING if self.__has_finished else super().state(node)
 
     def health(self, node: str) -> str | None:

@@ -61,7 +61,6 @@ class Stack(ProcessSystem):
         bug: str | None = None,
         options: Mapping[str, Any] | None = None,
     ) -> None:
-        """See `ProcessSystem`."""
         self.parts: dict[str, ProcessSystem] = {}
         super().__init__(env, seed=seed, bug=bug, options=options)
         for role, its in self._by_role(options or {}).items():
@@ -86,7 +85,6 @@ class Stack(ProcessSystem):
 
     @property
     def environ(self) -> Mapping[str, Mapping[str, str]]:
-        """See `System`."""
         return self.parts[self.serving].environ
 
     @environ.setter
@@ -98,7 +96,6 @@ class Stack(ProcessSystem):
 
     @classmethod
     def option_names(cls) -> Sequence[str]:
-        """See `ProcessSystem`."""
         return [
             *cls._as_one(
                 {role: dict.fromkeys(its.option_names()) for role, its in cls.classes.items()}
@@ -107,7 +104,6 @@ class Stack(ProcessSystem):
 
     @classmethod
     def parse_options(cls, options: Mapping[str, Any]) -> dict[str, Option]:
-        """See `ProcessSystem`."""
         for name in options:
             check_choice("system option", name, cls.option_names(), where="--system-option")
         given = cls._by_role(options)
@@ -115,7 +111,6 @@ class Stack(ProcessSystem):
 
     @classmethod
     def fetch(cls, env: str, options: Mapping[str, Option]) -> None:
-        """See `ProcessSystem`."""
         for role, its in cls._by_role(options).items():
             cls.classes[role].fetch(env, its)
 
@@ -169,7 +164,6 @@ class Stack(ProcessSystem):
     # ---- all nodes -----------------------------------------------------------------------------
 
     def install_all(self) -> None:
-        """See `ProcessSystem`."""
         for part in self.parts.values():
             part.install_all()
 
@@ -234,7 +228,6 @@ class Stack(ProcessSystem):
             part.stop_all()
 
     def statuses(self) -> dict[str, _State]:
-        """See `ProcessSystem`."""
         return {node: its for part in self.parts.values() for node, its in part.statuses().items()}
 
     def end_states(self, timeout_s: float, *, give_up: Callable[[], bool]) -> dict[str, _State]:

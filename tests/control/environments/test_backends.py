@@ -83,10 +83,9 @@ def test_every_backend_is_chosen_by_an_environment_and_a_system(tmp_path):
         ("sim", "maelstrom"): "sim-maelstrom",
     }
     assert chosen == {
-        (env, system): Scenario.of(Spec(env=env, system=system)).backend.name
-        for env, system in chosen
+        (env, system): Scenario(Spec(env=env, system=system)).backend.name for env, system in chosen
     }
-    containers = Scenario.of(Spec(env="sim", compose="compose.yaml")).backend.name
+    containers = Scenario(Spec(env="sim", compose="compose.yaml")).backend.name
     assert [*chosen.values(), containers] == [backend.name for backend in table.BACKENDS]
 
 

@@ -22,7 +22,7 @@ from labrys.control.experiments.regression.variations import (
     with_other_faults,
 )
 from labrys.control.experiments.shrinking.test_file import in_yaml
-from labrys.control.run.lifecycle import Outcome
+from labrys.control.run.lifecycle import RunOutcome
 from labrys.control.scenario import timing
 from labrys.control.scenario.rerun import rerun_command
 from labrys.control.scenario.resolve import resolve
@@ -150,7 +150,7 @@ def search(tmp_path, monkeypatch):
                 ),
             }
             played.append(sort_of(spec))
-            return Outcome(RunDirectory(tmp_path / str(len(played))), results_from(results), 0)
+            return RunOutcome(RunDirectory(tmp_path / str(len(played))), results_from(results), 0)
 
         monkeypatch.setattr(player, "run_test", run_test)
         monkeypatch.setattr(regression_search, "with_other_faults", lambda *_: ())

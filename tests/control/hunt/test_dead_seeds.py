@@ -9,7 +9,7 @@ from labrys.checkers.verdict import Verdict
 from labrys.control.cli.main import main
 from labrys.control.judging.failures.suspects import suspect_checks
 from labrys.control.nemesis.ledger import read_ledger
-from labrys.control.run.lifecycle import Outcome, run_test
+from labrys.control.run.lifecycle import RunOutcome, run_test
 from labrys.control.run.options import RunOptions
 from labrys.control.scenario.resolve import resolve
 from labrys.control.sim.kernel.programs import log_budget
@@ -18,13 +18,13 @@ pytestmark = pytest.mark.integration(needs="simulator")
 KILLS = {"faults": ["kill"], "fault_rounds": 2, "rate": 3, "concurrency": 2}
 
 
-def run(folder: Path, habit: str, **fields: object) -> Outcome:
+def run(folder: Path, habit: str, **fields: object) -> RunOutcome:
     given = {"system": sick_store.FILE, "system_options": {"habit": habit}, "env": "sim", "seed": 1}
     spec = resolve({**given, "time_limit": 1000, **fields})
     return run_test(spec, folder, RunOptions(draw=False))
 
 
-def exit_codes(outcome: Outcome, *commands: str) -> list[object]:
+def exit_codes(outcome: RunOutcome, *commands: str) -> list[object]:
     codes = []
     for command in commands:
         with pytest.raises(SystemExit) as ended:

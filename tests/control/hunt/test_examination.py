@@ -19,7 +19,7 @@ from labrys.control.cli.main import main
 from labrys.control.experiments import workers
 from labrys.control.experiments.causes import cause_search
 from labrys.control.experiments.shrinking import regression as _regression
-from labrys.control.hunt.workers.watch import Watch
+from labrys.control.hunt.workers.watch import HuntStop
 from labrys.control.run import lifecycle
 from labrys.control.run.deployment.deployment import Deployment
 
@@ -148,7 +148,7 @@ def test_a_stopped_branch_is_checked_and_never_valid(hunt, monkeypatch, mode, wo
 
     see = lifecycle._Run._see
     monkeypatch.setattr(lifecycle._Run, "_see", stopping)
-    monkeypatch.setattr(Watch, "is_out_of_time", property(lambda _: Path("due").exists()))
+    monkeypatch.setattr(HuntStop, "is_out_of_time", property(lambda _: Path("due").exists()))
     monkeypatch.setattr(workers, "STOPPED_WITHIN_S", math.inf)
     operations = calls((0.1, "add", "k0"), (1.5, "count", "k0"), (1.8, "add", "last"))
     words = [*words, "--json", "--jobs=1", "--time-budget=1h"]

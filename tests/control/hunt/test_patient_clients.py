@@ -19,7 +19,7 @@ PAUSE = "[{at_s: 1, hold_s: 4, kind: pause, options: {targets: [[n1]]}}]"
 
 def test_every_node_keeps_impatient_clients():
     spec = resolve({**TEST, "concurrency": 15, "patient_timeout": 10})
-    assert Scenario.of(spec).patient_workers == {3, 4, 5, 12, 13, 14}
+    assert Scenario(spec).patient_workers == {3, 4, 5, 12, 13, 14}
 
 
 @pytest.mark.parametrize(

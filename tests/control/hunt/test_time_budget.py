@@ -14,7 +14,7 @@ from tests.whole_runs import LABRYS, labrys
 from labrys.control.cli.main import main
 from labrys.control.experiments import workers
 from labrys.control.hunt import trial
-from labrys.control.hunt.workers.watch import Watch
+from labrys.control.hunt.workers.watch import HuntStop
 
 pytestmark = pytest.mark.integration
 
@@ -41,7 +41,7 @@ def test_a_finding_that_was_made_in_time_is_kept(tmp_path, monkeypatch, capsys):
 
     monkeypatch.setattr(trial, "with_narrow_names", hang)
     monkeypatch.setattr(workers, "STOPPED_WITHIN_S", 0)
-    monkeypatch.setattr(Watch, "is_out_of_time", property(lambda _: found.exists()))
+    monkeypatch.setattr(HuntStop, "is_out_of_time", property(lambda _: found.exists()))
     words = ("--bug", "ack-before-disk", "--nodes", "3", "--json", "--runs-dir", str(tmp_path))
     with pytest.raises(SystemExit) as ended:
         main(["hunt", *ENDLESS, *words, "--time-budget", "1h", "--jobs", "1"])

@@ -58,14 +58,14 @@ def test_later_tours_have_the_other_kinds_patient_clients_and_no_long_timeouts()
 
 def test_commands_go_out_in_real_moves():
     (_, first), *_ = strategies(1, env="docker", system=str(JOURNAL), faults=["kill", "trim"])
-    assert any(move.commands for move in Scenario.of(first).timing.moves)
+    assert any(move.commands for move in Scenario(first).timing.moves)
 
 
 def test_a_real_list_does_not_read_before_a_power_failure():
     fields = {"system": RAFT, "nodes": 3, "moves": 60, "faults": ["partition", "power"], "seed": 1}
 
     def reads(env):
-        moves = Scenario.of(resolve(fields | {"env": env})).timing.moves
+        moves = Scenario(resolve(fields | {"env": env})).timing.moves
         return [move.read_last for move, following in pairwise(moves) if following.restart]
 
     assert any(reads("sim"))
@@ -98,5 +98,5 @@ def test_a_store_without_sessions_gets_no_tour_for_retries():
 
 
 def test_a_tour_for_retries_interrupts_writes_again_and_again():
-    moves = Scenario.of(first_seeds(3)[-1]).timing.moves
+    moves = Scenario(first_seeds(3)[-1]).timing.moves
     assert sum(move.writes > 9 and bool(move.until_sent or move.until_heard) for move in moves) == 3

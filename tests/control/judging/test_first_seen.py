@@ -12,6 +12,7 @@ from labrys.control.judging.first_seen import first_seen_by
 from labrys.control.run.lifecycle import run_test
 from labrys.control.run.options import RunOptions
 from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
 
 SPEC = resolve({"env": "sim", "seed": 1})
 INVALID = CheckResult(Verdict.INVALID, "wrong")
@@ -27,16 +28,20 @@ STALE = History(
 
 
 def test_a_read_that_ended_after_the_invariant_was_broken_came_second() -> None:
-    seen = [first_seen_by(SPEC, BOTH, STALE, at_ns, Limits()) for at_ns in (None, 30, 25)]
+    seen = [first_seen_by(Scenario(SPEC), BOTH, STALE, at_ns, Limits()) for at_ns in (None, 30, 25)]
     assert seen == ["history", "history", "invariants"]
 
 
 def test_what_only_one_of_them_sees() -> None:
-    assert first_seen_by(SPEC, {"raft": INVALID}, STALE, 30, Limits()) == "invariants"
-    assert first_seen_by(SPEC, {"linearizable": INVALID}, STALE, None, Limits()) == "history"
-    assert first_seen_by(SPEC, {"logs": INVALID}, STALE, None, Limits()) is None
+    assert first_seen_by(Scenario(SPEC), {"raft": INVALID}, STALE, 30, Limits()) == "invariants"
+    assert (
+        first_seen_by(Scenario(SPEC), {"linearizable": INVALID}, STALE, None, Limits()) == "history"
+    )
+    assert first_seen_by(Scenario(SPEC), {"logs": INVALID}, STALE, None, Limits()) is None
     without = resolve({"env": "sim", "seed": 1, "no_invariants": True})
-    assert first_seen_by(without, {"linearizable": INVALID}, STALE, None, Limits()) is None
+    assert (
+        first_seen_by(Scenario(without), {"linearizable": INVALID}, STALE, None, Limits()) is None
+    )
 
 
 @pytest.mark.integration

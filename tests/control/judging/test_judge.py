@@ -13,6 +13,7 @@ from labrys.checkers.verdict import Verdict
 from labrys.control.errors import UsageError
 from labrys.control.judging.judge import judge_run
 from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
 
 ONE, OTHER = {"applied": 5, "state_hash": "x"}, {"applied": 5, "state_hash": "y"}
 
@@ -43,7 +44,7 @@ def test_a_regression_test_needs_only_what_the_failure_needed(
     verdicts = {}
     for regression in (True, False):
         results = judge_run(
-            resolve({**fields, "regression": regression}), History([MAIN_MARK, *ops]),
+            Scenario(resolve({**fields, "regression": regression})), History([MAIN_MARK, *ops]),
             faults=faults, logs={}, end_states={}, budget=Limits(),
         )  # fmt: skip
         verdicts[regression] = [results[name].verdict for name in ("stats", "coverage")]
@@ -79,7 +80,7 @@ def test_a_regression_test_is_valid_if_the_change_is_refused_and_reads_are_answe
         Op(answer, 0, read, value=empty, key="k0", time=6),
     ]
     history = History(structs.replace(op, index=index) for index, op in enumerate(ops))
-    results = judge_run(spec, history, faults=(), logs={}, end_states={}, budget=Limits())
+    results = judge_run(Scenario(spec), history, faults=(), logs={}, end_states={}, budget=Limits())
     assert next(iter(results.values())).verdict is verdict
 
 
@@ -98,6 +99,8 @@ def test_nodes_that_say_what_they_hold_are_compared(
     states: dict[str, Any], fields: dict[str, Any], verdict: Verdict | None
 ) -> None:
     spec = resolve({"env": "netns", "system": "etcd", "seed": 1, **fields})
-    results = judge_run(spec, History([]), faults=(), logs={}, end_states=states, budget=Limits())
+    results = judge_run(
+        Scenario(spec), History([]), faults=(), logs={}, end_states=states, budget=Limits()
+    )
     found = results.get("agreement")
     assert (found.verdict if found else None) is verdict

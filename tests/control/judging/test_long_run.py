@@ -29,6 +29,7 @@ from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run.lifecycle import run_test
 from labrys.control.run.options import RunOptions
 from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.scenario.stored import spec_of
 from labrys.control.store.files import history_files
 from labrys.control.store.run_directory import RunDirectory
@@ -38,7 +39,7 @@ RUNS = sorted(path.parent for path in STORED.glob("2209df6/results/*/2*/results.
 
 def judged(run: RunDirectory, *, as_long: bool) -> dict[str, CheckResult]:
     return judge.judge_run(
-        spec_of(run),
+        Scenario(spec_of(run)),
         LongHistory(run.history) if as_long else run.read_history(),
         faults=read_ledger(run.ledger),
         logs=run.node_logs(),

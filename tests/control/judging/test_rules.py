@@ -26,8 +26,9 @@ from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.judging import judge
 from labrys.control.judging.rules.causes import hint_at_cache
 from labrys.control.judging.rules.order import EXPLANATIONS
-from labrys.control.judging.rules.remarks import LOG, Awaited, Ending, Remark, Wait
+from labrys.control.judging.rules.remarks import LOG, Awaited, EndOfWait, Remark, Wait
 from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
 
 SPEC = resolve({"env": "sim", "nodes": 3, "seed": 1, "no_invariants": True})
 
@@ -37,9 +38,9 @@ def history_of(run):
 
 
 def scripted(run, spec=SPEC, **more):
-    main = judge.main_checker(spec)
+    main = judge.main_checker(Scenario(spec))
     given = {"logs": {}, "end_states": {}, "budget": Limits(), "faults": run.faults} | more
-    return judge.judge_run(spec, history_of(run), of_script=main, **given)
+    return judge.judge_run(Scenario(spec), history_of(run), of_script=main, **given)
 
 
 def all_results():
@@ -68,7 +69,7 @@ def test_an_explanation_never_changes_a_verdict(explain):
     run = Played().op("write").fault("power", ["n1"], 0, 1, observed={"n1": {"never_flushed": 1}})
     run.ops[0] = replace(run.ops[0], key="k", value=0)  # an unusual operation
     run.ops[1] = replace(run.ops[1], key="k", value=0)
-    remark = Remark(wait=Wait(Awaited.WORK, Ending.IN_TIME, 900, 3600)).as_value()
+    remark = Remark(wait=Wait(Awaited.WORK, EndOfWait.IN_TIME, 900, 3600)).as_value()
     run.ops.append(Op(OpType.INFO, NEMESIS, LOG, value=remark, time=run.ops[-1].time))
     logs = {"n1": ["labrys: unknown system call 425", f"{TOO_EARLY} answers first"]}
     losses = [PowerLoss(1, "n1", 1, (FileLoss("data/log", "gone"),))]

@@ -26,7 +26,7 @@ from labrys.control.nemesis.timing.fault_plan import at_their_places
 from labrys.control.nemesis.timing.pace import InRounds, Pace
 from labrys.control.nemesis.timing.progress import Progress
 from labrys.control.nemesis.timing.schedule import Timetable
-from labrys.control.run.lifecycle import Outcome, run_test
+from labrys.control.run.lifecycle import RunOutcome, run_test
 from labrys.control.run.options import RunOptions
 from labrys.control.scenario.rerun import rerun_command
 from labrys.control.scenario.resolve import resolve
@@ -157,11 +157,11 @@ def test_on_real_nodes_a_fault_waits_for_a_request_to_its_target() -> None:
     assert (seen.node, seen.place) == ("n2", "pay on n2")
 
 
-def played(spec: Spec, folder: Path) -> Outcome:
+def played(spec: Spec, folder: Path) -> RunOutcome:
     return run_test(spec, folder, RunOptions(draw=False))
 
 
-def events_of(outcome: Outcome) -> list[dict[str, Any]]:
+def events_of(outcome: RunOutcome) -> list[dict[str, Any]]:
     return [event.at for event in read_ledger(outcome.run.ledger) if event.at]
 
 

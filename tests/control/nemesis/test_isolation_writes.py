@@ -20,7 +20,7 @@ from labrys.workloads.generator.simulate import simulate
     ],
 )
 def test_one_client_of_each_node_begins_with_a_write(env, shape, always_writes):
-    scenario = Scenario.of(resolve({"env": env, "faults": ["partition"]}))
+    scenario = Scenario(resolve({"env": env, "faults": ["partition"]}))
     steps = [generator.sleep(0.1), generator.template("start-partition", {"shape": shape})]
     nemesis, first, later = SimpleNamespace(generator=lambda timetable: steps), set(), set()
     for seed in range(10):

@@ -80,7 +80,7 @@ def test_hours_pass_once_and_near_the_end():
 def test_the_seed_decides_which_moves_are_drawn():
     def of(seed):
         spec = resolve({**BASE, "moves": 9, "faults": ["partition", "kill"], "seed": seed})
-        return Scenario.of(spec).timing.moves
+        return Scenario(spec).timing.moves
 
     assert len(of(1)) == 9
     assert of(1) == of(1) != of(2)

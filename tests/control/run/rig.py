@@ -13,7 +13,7 @@ from labrys.control.environments import process
 from labrys.control.environments import registry as environments
 from labrys.control.environments.process import State
 from labrys.control.run.deployment import deployment
-from labrys.control.run.lifecycle import Outcome, run_test
+from labrys.control.run.lifecycle import RunOutcome, run_test
 from labrys.control.run.options import RunOptions
 from labrys.control.scenario.resolve import resolve
 
@@ -43,7 +43,7 @@ class Rig:
         leave_cluster: bool = False,
         to_the_end: bool = True,
         **fields: Any,
-    ) -> Outcome:
+    ) -> RunOutcome:
         fields = {"nodes": 3, "time_limit": 1.5, "concurrency": 3, "seed": 7, **fields}
         return run_test(
             resolve(fields),

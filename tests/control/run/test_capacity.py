@@ -39,7 +39,7 @@ def test_it_warns_once_and_ends_in_time(tmp_path, monkeypatch, fields, disk_mib,
     monkeypatch.setattr(capacity.shutil, "disk_usage", disk_usage)
     monkeypatch.setattr(memory, "memory_left_mib", lambda: free(*memory_mib))
     monkeypatch.setattr(memory, "resident_mib", lambda: 50)
-    scenario = Scenario.of(resolve({"env": "sim", "time_limit": 1000.0} | fields))
+    scenario = Scenario(resolve({"env": "sim", "time_limit": 1000.0} | fields))
     said, stop = [], Stop(Interruption())
     watch = capacity.Capacity(scenario, tmp_path, lambda: 0, said.append, stop)
     watch.see(Op(OpType.INFO, NEMESIS, "phase", 0, 0, value="main"))
@@ -55,7 +55,7 @@ def test_it_warns_once_and_ends_in_time(tmp_path, monkeypatch, fields, disk_mib,
 def test_another_program_that_starts_causes_no_warning(tmp_path, monkeypatch):
     monkeypatch.setattr(capacity.shutil, "disk_usage", lambda path: SimpleNamespace(free=10**12))
     monkeypatch.setattr(memory, "memory_left_mib", lambda: 9_000 - 500 * (second > 20))
-    scenario, said = Scenario.of(resolve({"env": "sim", "time_limit": 30_000.0})), []
+    scenario, said = Scenario(resolve({"env": "sim", "time_limit": 30_000.0})), []
     watch = capacity.Capacity(scenario, tmp_path, lambda: 0, said.append, Stop(Interruption()))
     watch.see(Op(OpType.INFO, NEMESIS, "phase", 0, 0, value="main"))
     for second in range(200):
@@ -81,7 +81,7 @@ def test_a_long_test_of_weak_transactions_says_before_its_start_what_would_fit(
     monkeypatch.setattr(memory, "resident_mib", lambda: 50)
 
     def warnings(**fields):
-        scenario, said = Scenario.of(resolve({"env": "sim", "time_limit": 8 * 3600} | fields)), []
+        scenario, said = Scenario(resolve({"env": "sim", "time_limit": 8 * 3600} | fields)), []
         watch = capacity.Capacity(scenario, tmp_path, int, said.append, Stop(Interruption()))
         watch.warn_before_start()
         return said

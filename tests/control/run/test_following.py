@@ -14,7 +14,7 @@ from labrys.control.experiments.shrinking.smaller import explicit
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.storage.corrupt_plan import FLIP
 from labrys.control.nemesis.timing.fault_plan import at_their_places
-from labrys.control.run.lifecycle import Outcome, run_test
+from labrys.control.run.lifecycle import RunOutcome, run_test
 from labrys.control.run.options import RunOptions
 from labrys.control.scenario.rerun import rerun_command
 from labrys.control.scenario.resolve import resolve
@@ -29,37 +29,37 @@ IN_ROUNDS = {"faults": ["partition", "kill"], "fault_rounds": 4, "follow_leader"
 LEADER_ONLY = str(Path(__file__).with_name("leader_only.py"))
 
 
-def run(spec: Spec, folder: Path) -> Outcome:
+def run(spec: Spec, folder: Path) -> RunOutcome:
     return run_test(spec, folder, RunOptions(draw=False))
 
 
-def small(folder: Path, **fields: Any) -> Outcome:
+def small(folder: Path, **fields: Any) -> RunOutcome:
     return run(resolve(SMALL | fields), folder)
 
 
-def main_phase(outcome: Outcome) -> list[Op]:
+def main_phase(outcome: RunOutcome) -> list[Op]:
     ops = list(outcome.run.read_history().ops)
     return ops[: next(op.index for op in ops if op.value == HEAL)]
 
 
 @pytest.fixture(scope="module")
-def moved(tmp_path_factory: pytest.TempPathFactory) -> Outcome:
+def moved(tmp_path_factory: pytest.TempPathFactory) -> RunOutcome:
     return small(tmp_path_factory.mktemp("runs"), **IN_ROUNDS)
 
 
-def test_a_short_run_is_valid_and_ends_after_its_rounds(moved: Outcome) -> None:
+def test_a_short_run_is_valid_and_ends_after_its_rounds(moved: RunOutcome) -> None:
     assert moved.results.verdict == "valid"
     assert len({event.id for event in read_ledger(moved.run.ledger)}) == 4
     assert moved.results.duration_s < 20
 
 
-def test_workers_move_but_no_process_does(moved: Outcome) -> None:
+def test_workers_move_but_no_process_does(moved: RunOutcome) -> None:
     places = {(op.process, op.node) for op in moved.run.read_history().ops if op.is_client}
     assert len({(process % 6, node) for process, node in places}) > 6
     assert len(places) == len({process for process, _ in places})
 
 
-def test_its_spec_and_its_lists_repeat_it(moved: Outcome, tmp_path: Path) -> None:
+def test_its_spec_and_its_lists_repeat_it(moved: RunOutcome, tmp_path: Path) -> None:
     assert compared(moved.run, run(spec_of(moved.run), tmp_path).run).startswith("identical")
     listed = resolve(msgspec.to_builtins(explicit(moved.run)))
     assert main_phase(run(listed, tmp_path)) == main_phase(moved)
@@ -123,7 +123,7 @@ def test_rounds_are_refused_beside_other_times(fields: dict[str, Any], told: str
         resolve(SMALL | IN_ROUNDS | fields)
 
 
-def aims(outcome: Outcome) -> list[dict[str, Any]]:
+def aims(outcome: RunOutcome) -> list[dict[str, Any]]:
     plans = (event.plan for event in read_ledger(outcome.run.ledger))
     return [plan for plan in plans if plan.get("targets") == "leader"]
 

@@ -25,7 +25,7 @@ from labrys.control.judging.offline.flags import parse_reading
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.nemesis import Nemesis
 from labrys.control.run import lifecycle
-from labrys.control.run.lifecycle import Outcome
+from labrys.control.run.lifecycle import RunOutcome
 from labrys.control.scenario.plans import read_plan
 from labrys.control.scenario.resolve import resolve
 from labrys.control.store.run_directory import RunDirectory
@@ -53,7 +53,7 @@ def rig(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Rig]:
     made.stop_everything()
 
 
-def files_of(outcome: Outcome) -> set[str]:
+def files_of(outcome: RunOutcome) -> set[str]:
     return {path.name for path in outcome.run.path.iterdir()} - {"homes"}
 
 

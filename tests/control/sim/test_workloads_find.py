@@ -7,7 +7,7 @@ import pytest
 
 from labrys.checkers.verdict import Verdict
 from labrys.control.experiments.replay.replay import as_recorded
-from labrys.control.run.lifecycle import Outcome, run_test
+from labrys.control.run.lifecycle import RunOutcome, run_test
 from labrys.control.run.options import RunOptions
 from labrys.control.scenario.plans import faults_in
 from labrys.control.scenario.resolve import resolve
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.integration
 SEEDS_MAX = 20
 
 
-def run(folder: Path, workload: str, seed: int, **fields: Any) -> Outcome:
+def run(folder: Path, workload: str, seed: int, **fields: Any) -> RunOutcome:
     spec = resolve(
         {
             "env": "sim", "nodes": 3, "time_limit": 6.0, "rate": 150.0, "fault_interval": 0.7,
@@ -27,12 +27,12 @@ def run(folder: Path, workload: str, seed: int, **fields: Any) -> Outcome:
     return run_test(spec, folder, RunOptions(draw=False))
 
 
-def who_finds(outcome: Outcome) -> list[str]:
+def who_finds(outcome: RunOutcome) -> list[str]:
     found = outcome.results.as_dict()["checkers"].items()
     return [name for name, result in found if result["verdict"] == Verdict.INVALID.value]
 
 
-def found(folder: Path, workload: str, first: int = 1, **fields: Any) -> Outcome:
+def found(folder: Path, workload: str, first: int = 1, **fields: Any) -> RunOutcome:
     """Return the first run that is invalid, of so many seeds from `first` on.
 
     Any change of the node or of the simulation may shift what a seed brings about.

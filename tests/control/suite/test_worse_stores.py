@@ -14,6 +14,7 @@ from labrys.checkers.op import OpType
 from labrys.checkers.run.facts.calm import FaultPeriods
 from labrys.control.judging.judge import checkers_of
 from labrys.control.nemesis.ledger import read_ledger
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.scenario.stored import spec_of
 from labrys.control.store.figures import figures_of
 from labrys.control.store.run_directory import RunDirectory
@@ -41,7 +42,7 @@ class Run:
         self.results, history = run.results_json(), run.stored_history()
         self.phases, self.operations = history.phases, history.operations
         self.checkers = [
-            it for it in checkers_of(spec_of(run)) if it.name in ("availability", "perf")
+            it for it in checkers_of(Scenario(spec_of(run))) if it.name in ("availability", "perf")
         ]
         faults = self.results["checkers"]["availability"]["data"]["faults"]
         leaders = {each["id"]: each["leader"] for each in faults if "leader" in each}

@@ -146,7 +146,7 @@ def test_no_seed_of_a_hunt_hits_a_spared_role(file_with):
     [([IN_NODE], ("n1",)), ([API, "app = Role(count=2)", IN_NODE], ("app1", "app2"))],
 )
 def test_a_marked_client_without_a_command_runs_in_the_nodes(file_with, lines, nodes):
-    scenario = Scenario.of(resolve({"system": file_with(*lines)}))
+    scenario = Scenario(resolve({"system": file_with(*lines)}))
     assert host_of(scenario.system) is not None
     assert (scenario.client_nodes, scenario.spec.env) == (nodes, "netns")
 

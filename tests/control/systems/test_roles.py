@@ -67,12 +67,12 @@ def made(spec):
 def test_nodes_are_named_after_their_roles_and_clients_go_to_the_last():
     spec = resolve({"system": TIERS})
     assert (spec.nodes, spec.node_names) == (3, ("database", "app1", "app2"))
-    assert Scenario.of(spec).client_nodes == ("app1", "app2")
+    assert Scenario(spec).client_nodes == ("app1", "app2")
 
 
 def test_another_role_can_serve(file_with):
     spec = resolve({"system": file_with("app = Role(serves=True)", DB)})
-    assert Scenario.of(spec).client_nodes == ("app",)
+    assert Scenario(spec).client_nodes == ("app",)
 
 
 def test_counts_can_be_changed_and_come_back_from_the_file_and_the_command(tmp_path):

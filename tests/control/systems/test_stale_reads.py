@@ -110,7 +110,7 @@ def test_a_run_of_an_earlier_release_keeps_its_level(tmp_path):
 )
 def test_what_a_test_asks_for_outranks_the_setting(fields, workload, is_tolerant, tmp_path):
     spec = resolve({"env": "sim", "system": system_in(tmp_path), **fields})
-    assert (spec.workload, Scenario.of(spec).tolerates_stale_reads) == (workload, is_tolerant)
+    assert (spec.workload, Scenario(spec).tolerates_stale_reads) == (workload, is_tolerant)
 
 
 def test_all_workloads_are_those_that_tolerate_stale_reads(tmp_path):
@@ -130,7 +130,7 @@ def test_stale_reads_excuse_no_broken_cas(habit, finding, tmp_path):
 def test_a_cas_is_sent_only_at_the_eventual_level_of_such_a_system(tmp_path):
     def has_cas(system, **options):
         fields = {"system": system, "workload": "read-write", "workload_options": options}
-        return Scenario.of(resolve({"env": "sim", **fields})).options.cas
+        return Scenario(resolve({"env": "sim", **fields})).options.cas
 
     system = system_in(tmp_path)
     assert has_cas(system)

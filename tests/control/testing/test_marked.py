@@ -58,6 +58,6 @@ def test_clients_that_would_leave_the_namespaces_are_refused(tmp_path: Path) -> 
 def test_a_client_outside_of_the_namespaces_can_follow_a_redirect(tmp_path: Path) -> None:
     spec, _ = cluster_spec("test", {"env": "netns"}, Wishes(tmp_path))
     urls = {node: f"http://127.0.0.1:{port}" for port, node in enumerate(spec.node_names, start=1)}
-    system = inside._outside(Scenario.of(spec), RunDirectory(tmp_path), urls)
+    system = inside._outside(Scenario(spec), RunDirectory(tmp_path), urls)
     assert system.node_at(system.address("n2")) == "n2"
     assert system.endpoint("n2") == ("127.0.0.1", 2)

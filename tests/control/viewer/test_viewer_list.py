@@ -27,7 +27,7 @@ from labrys.control.viewer.catalogue import Catalogue
 from labrys.control.viewer.entry import Entry, State, read_entry
 from labrys.control.viewer.heat import ROWS_MAX, heat
 from labrys.control.viewer.pages import Pages
-from labrys.control.viewer.progress import Progress
+from labrys.control.viewer.progress import CompletionCounter
 
 
 def by_id(catalogue: Catalogue) -> dict[str, Entry]:
@@ -108,7 +108,7 @@ def test_only_what_changed_is_read_again(runs: Runs, monkeypatch: pytest.MonkeyP
     read: list[str] = []
     original = entries.read_entry
 
-    def counted(folder: Path, id_: str, progress: Progress) -> Entry:
+    def counted(folder: Path, id_: str, progress: CompletionCounter) -> Entry:
         read.append(id_)
         return original(folder, id_, progress)
 
@@ -177,7 +177,7 @@ def test_a_history_is_counted_across_looks_and_broken_lines(
 
     path = tmp_path / "history.jsonl"
     path.write_bytes(event("invoke") + event("ok") + b"{broken\n" + event("info", '"nemesis"'))
-    seen = Progress()
+    seen = CompletionCounter()
     seen.look(path)
     assert (seen.counts, seen.duration_s) == ({"ok": 1, "fail": 0, "info": 0}, 5.0)
     with path.open("ab") as file:
@@ -241,14 +241,14 @@ def test_each_system_has_its_own_column() -> None:
 )
 def test_a_run_is_listed_with_its_system(tmp_path: Path, name: str, text: str) -> None:
     (tmp_path / name).write_text(text)
-    assert ">mydb</td>" in Pages().row(read_entry(tmp_path, "x", Progress()))
+    assert ">mydb</td>" in Pages().row(read_entry(tmp_path, "x", CompletionCounter()))
 
 
 def test_a_row_has_the_tested_commit_and_not_the_checksum_of_labrys(tmp_path: Path) -> None:
     (tmp_path / "results.json").write_text('{"verdict": "valid", "revision": "c0ffee"}')
     places = '"run": "", "project": "", "started_in": ""'
     (tmp_path / "tested.json").write_text(f'{{{places}, "commit": "0123456789", "dirty": true}}')
-    row = Pages().row(read_entry(tmp_path, "x", Progress()))
+    row = Pages().row(read_entry(tmp_path, "x", CompletionCounter()))
     assert (">01234567+</td>" in row, "c0ffee" in row) == (True, False)
 
 

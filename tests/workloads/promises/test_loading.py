@@ -49,7 +49,7 @@ IMPORTS = "import time\nfrom labrys.system import *\n"
 def scenario_of(folder, text, **fields):
     path = folder / "shop.py"
     path.write_text(IMPORTS + textwrap.dedent(text))
-    return Scenario.of(resolve({"system": str(path), "env": "netns", **fields}))
+    return Scenario(resolve({"system": str(path), "env": "netns", **fields}))
 
 
 def test_marks_are_enough_to_select_the_workload(tmp_path):
@@ -81,7 +81,7 @@ def test_client_without_marks_is_pointed_to_the_guide(tmp_path):
 def test_data_that_outlives_runs_gets_other_unique_values_and_needs_keys(tmp_path):
     text = CLIENT + MODEL + SYSTEM + "    data_outlives_runs = True"
     spec = scenario_of(tmp_path, text).spec
-    assert len({Scenario.of(spec).options.unique_from for _ in range(3)}) > 1
+    assert len({Scenario(spec).options.unique_from for _ in range(3)}) > 1
     (tmp_path / "whole").mkdir()
     with pytest.raises(UsageError, match="the model assumes that the whole service"):
         scenario_of(tmp_path / "whole", text.replace("self, key", "self"))

@@ -216,7 +216,7 @@ def needs_of(specs: Sequence[Spec], given: Collection[str], read: Collection[str
     binaries = {
         spec.system_options["bin"]: None for spec in specs if find_system(spec.system)._speaks_lines
     }
-    backends = [NETNS if spec.env == AUTO else Scenario.of(spec).backend for spec in specs]
+    backends = [NETNS if spec.env == AUTO else Scenario(spec).backend for spec in specs]
     variables = {
         *read,
         *trial.variables,
@@ -261,7 +261,7 @@ def needs_of(specs: Sequence[Spec], given: Collection[str], read: Collection[str
 def _doubts_about_docker(specs: Sequence[Spec], installed: Sequence[str]) -> Iterator[str]:
     """Yield a warning if nodes may use what the job installs only outside their containers."""
     own = (spec for spec in specs if file_names.is_file(spec.system) and spec.env != AUTO)
-    if installed and any(Scenario.of(spec).backend is DOCKER for spec in own):
+    if installed and any(Scenario(spec).backend is DOCKER for spec in own):
         yield (
             f"the test uses {', '.join(installed)}, but nodes in Docker have only what `install` "
             "uploads; if they need more, change `docker` to `netns` in the suite"

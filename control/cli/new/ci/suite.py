@@ -54,7 +54,7 @@ def text(tested: Mapping[str, Any], defaults: Mapping[str, Any]) -> str:
             return False
         return True
 
-    scenario = Scenario.of(spec)
+    scenario = Scenario(spec)
     by_name, survived = scenario.system._faults_only_by_name, scenario.system.survives_faults
     promised = [kind for kind in _FAULTS if survived is None or kind in survived]
     starts_containers = scenario.backend.uses_docker and not scenario.backend.is_attached

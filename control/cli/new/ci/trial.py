@@ -52,7 +52,7 @@ def try_out(specs: Sequence[Spec]) -> Trial:
     doubts, failed = [], []
     for number, spec in enumerate(_different(specs)):
         name = short_name(spec.system)
-        if Scenario.of(spec).system.image is not None or spec.services:
+        if Scenario(spec).system.image is not None or spec.services:
             doubts.append(
                 f"{name} runs in containers, so there was no trial run; the CI job may lack "
                 "packages that the client loads indirectly, and programs that it starts"

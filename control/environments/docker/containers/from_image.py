@@ -96,7 +96,6 @@ class ImagesEnvironment(Programs, DockerEnvironment):
         ContainerNodes.collect_logs(self, node, into)
 
     def destroy(self) -> None:
-        """See `ContainerNodes`."""
         self._unwatch()
         super().destroy()
 

@@ -23,7 +23,7 @@ EVENTS: Final = ["start", "kill", "die"]
 _KNOWN_WITHIN_S: Final = 10.0
 
 
-class Ending(NamedTuple):
+class EndOfLife(NamedTuple):
     """The end of a life."""
 
     at_ns: int
@@ -43,7 +43,7 @@ class Lives:
         self._signals: set[int] = set()
         """The signals that the engine has sent to the current process."""
         self._on_change = on_change
-        self._endings: list[Ending] = []
+        self._endings: list[EndOfLife] = []
         self._changed = threading.Condition()
         self._threads: list[threading.Thread] = []
         self._is_dead = False
@@ -73,7 +73,7 @@ class Lives:
             self._is_dead = event["Action"] == "die"
             if self._is_dead:
                 age_ms = None if self._born_ns is None else max(0, at_ns - self._born_ns) // 10**6
-                self._endings.append(Ending(at_ns, self._end(int(facts["exitCode"]), age_ms)))
+                self._endings.append(EndOfLife(at_ns, self._end(int(facts["exitCode"]), age_ms)))
                 self._signals.clear()
             else:
                 self._born_ns, self._born_mono_ns = at_ns, time.monotonic_ns()
@@ -94,7 +94,7 @@ class Lives:
                 return len(self._endings), None
             return len(self._endings) + 1, (time.monotonic_ns() - self._born_mono_ns) // 10**6
 
-    def endings(self, until_ns: int) -> tuple[Ending, ...] | None:
+    def endings(self, until_ns: int) -> tuple[EndOfLife, ...] | None:
         """Return all ends, once that at this time is among them; None if it never arrives."""
 
         def is_known() -> bool:

@@ -16,7 +16,7 @@ import urllib3
 from docker.models.containers import Container
 
 from labrys.checkers.logs.marks import GAP, STARTED
-from labrys.control.environments.docker.containers.lives import Ending, Lives, time_ns
+from labrys.control.environments.docker.containers.lives import EndOfLife, Lives, time_ns
 from labrys.control.errors import ClusterError
 
 _EVERY_S: Final = 0.25
@@ -38,7 +38,9 @@ class MarkedLog:
         self._starts = self._ends = 0
         self._is_in_line = False
 
-    def write(self, file: IO[bytes], stamped: Iterable[bytes], endings: Sequence[Ending]) -> None:
+    def write(
+        self, file: IO[bytes], stamped: Iterable[bytes], endings: Sequence[EndOfLife]
+    ) -> None:
         """Write lines. `endings` are all ends of the container so far."""
         for line in stamped:
             stamp, _, text = line.partition(b" ")
@@ -49,7 +51,7 @@ class MarkedLog:
             file.write(text)
             self._is_in_line = not text.endswith(b"\n")
 
-    def catch_up(self, file: IO[bytes], endings: Sequence[Ending], *, is_dead: bool) -> None:
+    def catch_up(self, file: IO[bytes], endings: Sequence[EndOfLife], *, is_dead: bool) -> None:
         """Write the marks of ends whose lines have all been written, and of the next start."""
         for ending in endings[self._ends :]:
             self._end(file, ending)
@@ -66,7 +68,7 @@ class MarkedLog:
             self._starts += 1
             self.mark(file, STARTED)
 
-    def _end(self, file: IO[bytes], ending: Ending) -> None:
+    def _end(self, file: IO[bytes], ending: EndOfLife) -> None:
         self._start(file)
         self._ends += 1
         if ending.end is not None:

@@ -33,7 +33,6 @@ class PlacesOfActivity(Places):
         self._has_seen_end = False
 
     def begin(self, within_s: float, matching: str | None, seed: str) -> None:
-        """See `Places`."""
         super().begin(within_s, matching, seed)
         if self._passed and not self._has_fallen:
             self._has_seen_end = True
@@ -44,7 +43,6 @@ class PlacesOfActivity(Places):
         )
 
     def chooses(self, place: str, waited_s: float, *, is_poor: bool = False) -> bool:
-        """See `Places`."""
         if self._matching is not None:
             return super().chooses(place, waited_s)
         if is_poor and waited_s < self._choosy_s:  # The activity has not changed anything yet.

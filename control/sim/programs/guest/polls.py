@@ -182,7 +182,6 @@ class Poll(Epoll):
         self._closed.discard(number)
 
     def forget(self, number: int, end: Endpoint | None) -> None:
-        """See `Epoll`."""
         super().forget(number, end)
         self._closed.add(number)
 

@@ -224,7 +224,6 @@ class Lock:
         self._waits: deque[Wait] = deque()
 
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
-        """See `threading.Lock`."""
         if not self._is_held:
             self._is_held = True
             return True
@@ -235,7 +234,6 @@ class Lock:
         return pause(wait, None if timeout < 0 else timeout)
 
     def release(self) -> None:
-        """See `threading.Lock`."""
         if not self._is_held:
             raise RuntimeError("release unlocked lock")
         while self._waits:
@@ -246,7 +244,6 @@ class Lock:
         self._is_held = False
 
     def locked(self) -> bool:
-        """See `threading.Lock`."""
         return self._is_held
 
     def __enter__(self) -> bool:
@@ -269,7 +266,6 @@ class RLock:
         self._count = 0
 
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
-        """See `threading.RLock`."""
         me = get_ident()
         if self.owner == me:
             self._count += 1
@@ -280,7 +276,6 @@ class RLock:
         return False
 
     def release(self) -> None:
-        """See `threading.RLock`."""
         if self.owner != get_ident():
             raise RuntimeError("cannot release un-acquired lock")
         self._count -= 1
@@ -289,7 +284,6 @@ class RLock:
             self._lock.release()
 
     def locked(self) -> bool:
-        """See `threading.RLock`."""
         return self._lock.locked()
 
     def __enter__(self) -> bool:

@@ -115,11 +115,9 @@ class Witness:
         self._answers = answers
 
     def read_stale(self, key: str) -> Answer:
-        """See `Service.read_stale`."""
         return self._service.read_stale(key)
 
     def execute(self, request: Request, respond: Respond) -> None:
-        """See `Service.execute`."""
 
         def checked(answer: Answer) -> None:
             self._answers.answer(self._node, request, answer)

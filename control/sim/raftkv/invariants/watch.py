@@ -79,7 +79,7 @@ class _Answered(msgspec.Struct, frozen=True):
 _answer_decoder: Final = msgspec.json.Decoder(_Answered)
 
 
-class Watch:
+class InvariantWatch:
     """Checks the invariants at every step of all nodes; see `invariants`."""
 
     def __init__(
@@ -260,24 +260,25 @@ class Watch:
             self._has_broken(self.broken)
 
 
-class Unwatched(Watch):
+class Unwatched(InvariantWatch):
     """Checks nothing, for runs that are judged by what the clients saw; counts probes."""
 
     def engine(self, settings: Settings, storage: Storage, around: Runtime) -> Engine:
-        """See `Watch`."""
         return Engine(settings, storage, around)
 
     def store(self, node: NodeId, batches: Sequence[Persist], unflushed_bytes: int = 0) -> None:
-        """See `Watch`."""
+        """See `InvariantWatch`."""
 
     def answer(self, raft: Raft, asked: Asked, answer: Answer) -> None:
-        """See `Watch`."""
+        """See `InvariantWatch`."""
 
 
 class WatchedEngine(Engine):
     """An engine that is checked at every step."""
 
-    def __init__(self, settings: Settings, storage: Storage, around: Runtime, watch: Watch) -> None:
+    def __init__(
+        self, settings: Settings, storage: Storage, around: Runtime, watch: InvariantWatch
+    ) -> None:
         super().__init__(settings, storage, around)
         self._watch = watch
         self._applied = self._committed = self.raft.applied

@@ -18,7 +18,7 @@ from labrys.control.systems.builtin.etcd_revisions.gateway import (
     decoded,
     encoded,
 )
-from labrys.control.systems.builtin.etcd_revisions.watch import Watch, pair_of
+from labrys.control.systems.builtin.etcd_revisions.watch import OpenWatch, pair_of
 from labrys.workloads.client import DefiniteError, IndefiniteError
 from labrys.workloads.promises.marks import eventually, invariant, operation, query
 from labrys.workloads.promises.values import result_of, unique
@@ -160,7 +160,7 @@ class Revisions(Gateway):
             while len(watches) > _LASTING_WATCHES:
                 watches.pop().close()
             for start in starts:
-                watch = Watch(self, start, asks_progress=asks_progress and known.has_progress)
+                watch = OpenWatch(self, start, asks_progress=asks_progress and known.has_progress)
                 watches.append(watch)
         self.linearizable("kv/range", _keys(_MARKER))  # A member that is cut off must not pass.
 
@@ -170,7 +170,7 @@ class Revisions(Gateway):
         known, until_s = self.known, time.monotonic() + self.timeout_s / 2
         if known.goal is None:
             revision, _ = self.linearizable("kv/put", _put(_MARKER, _MARKER, self.node))
-            known.goal = revision, Watch(self, revision, asks_progress=False)
+            known.goal = revision, OpenWatch(self, revision, asks_progress=False)
         revision, new = known.goal
         with self._watches(*known.watches.copy()) as watches:
             behind = [each.node for each in (new, *watches) if each.is_behind(revision, until_s)]
@@ -181,7 +181,7 @@ class Revisions(Gateway):
         assert awaited > revision, "a new watch ended before its first event"
 
     @contextmanager
-    def _watches(self, *nodes: str) -> Iterator[list[Watch]]:
+    def _watches(self, *nodes: str) -> Iterator[list[OpenWatch]]:
         """Take the watches of these members, so that no other client reads them meanwhile."""
         known = self.known
         with known.lock:

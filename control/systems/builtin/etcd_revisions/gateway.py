@@ -11,7 +11,7 @@ from labrys.control.systems.clients.json_client import JsonClient
 from labrys.workloads.client import DefiniteError, IndefiniteError, UnavailableError
 
 if TYPE_CHECKING:
-    from labrys.control.systems.builtin.etcd_revisions.watch import Watch
+    from labrys.control.systems.builtin.etcd_revisions.watch import OpenWatch
 
 COMPACTED: Final = "compacted"
 _REFUSALS: Final = {
@@ -36,9 +36,9 @@ class Known:
         """The highest revision whose compaction was requested."""
         self.events: dict[int, list[tuple[str, str | None]]] = {}
         """By recent revision: the keys and values that the first watch has reported for it."""
-        self.watches: dict[str, list[Watch]] = {}
+        self.watches: dict[str, list[OpenWatch]] = {}
         """By node: the watches that no client is reading. They outlive faults and timeouts."""
-        self.goal: tuple[int, Watch] | None = None
+        self.goal: tuple[int, OpenWatch] | None = None
         """The revision that all watches have yet to reach, and a new watch that starts there."""
 
 

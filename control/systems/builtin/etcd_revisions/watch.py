@@ -18,7 +18,7 @@ _REVISIONS_KEPT: Final = 10_000
 _ALL_KEYS: Final = {"key": encoded("\0"), "range_end": encoded("\0")}
 
 
-class Watch:
+class OpenWatch:
     """It stays open until its member ends it, so it meets partitions, elections and snapshots."""
 
     def __init__(self, gateway: Gateway, start: int, *, asks_progress: bool) -> None:

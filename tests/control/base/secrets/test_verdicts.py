@@ -21,6 +21,7 @@ from labrys.control.judging.offline.check import check_paths
 from labrys.control.judging.offline.check_file import Reading
 from labrys.control.scenario.plans import operations_in
 from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.writing import to_yaml
 from labrys.control.store.files import originals
 from labrys.control.store.files.masked import checksum_if_masked
@@ -79,7 +80,7 @@ def drawn(rng):
 
 
 def judged(spec, history, logs):
-    return judge_run(spec, history, faults=(), logs=logs, end_states={}, budget=BUDGET)
+    return judge_run(Scenario(spec), history, faults=(), logs=logs, end_states={}, budget=BUDGET)
 
 
 def facts(checkers):

@@ -6,12 +6,12 @@ from itertools import islice
 import pytest
 
 from labrys.checkers.verdict import Verdict
-from labrys.control.experiments.bisection.progress import INCONCLUSIVE_MAX, SHOWS_WITHIN, Progress
+from labrys.control.experiments.bisection.progress import INCONCLUSIVE_MAX, SHOWS_WITHIN, Bisection
 
 
 def search(count, verdict):
     """Search `count` revisions, whose runs end as `verdict(name)` says; None: it is skipped."""
-    progress = Progress([f"r{number}" for number in range(count)])
+    progress = Bisection([f"r{number}" for number in range(count)])
     for revision in islice(iter(progress.next, None), 400):
         ended = verdict(revision.name)
         if ended is None:
@@ -66,7 +66,7 @@ def test_ends_that_allow_no_search_are_reported(verdict, sentence, code):
 
 
 def test_an_early_end_tells_what_is_known():
-    progress = Progress(["a", "b", "c"])
+    progress = Bisection(["a", "b", "c"])
     early = progress.conclusion("", "interrupted").sentence
     assert early == "c was invalid in 0 of 0 runs (interrupted)"
     for verdict in (Verdict.INVALID, Verdict.VALID):
@@ -88,7 +88,7 @@ def test_a_revision_that_fails_only_once_is_not_named():
 
 
 def test_a_search_that_ends_before_the_confirmation_names_nothing():
-    progress, verdict = Progress(["r0", "r1"]), bad_from(1)
+    progress, verdict = Bisection(["r0", "r1"]), bad_from(1)
     for _ in range(SHOWS_WITHIN):
         revision = progress.next()
         revision.add(verdict(revision.name), "")
@@ -112,7 +112,7 @@ def test_a_revision_that_makes_the_bug_frequent_is_not_blamed():
 
 def by_kind(kinds, **options):
     """Search revisions of which each run has the findings that `kinds` lists for them."""
-    progress = Progress([str(number) for number in range(len(kinds))], **options)
+    progress = Bisection([str(number) for number in range(len(kinds))], **options)
     while (revision := progress.next()) is not None:
         found = kinds[int(revision.name)].split()
         progress.add(revision, Verdict.INVALID if found else Verdict.VALID, "", found)
@@ -134,7 +134,7 @@ def test_one_kind_of_finding_is_followed(kinds, options, suspects):
 
 
 def test_a_write_that_is_only_known_to_be_missing_counts_as_the_loss_that_is_followed():
-    progress = Progress(["a", "b"], kind="lost")
+    progress = Bisection(["a", "b"], kind="lost")
     revision = progress.next()
     for kind in ("missing", "stale"):
         progress.add(revision, Verdict.INVALID, "", [kind])

@@ -18,7 +18,7 @@ LIMIT_S, EVENTS = 30, 200
 def seconds_of(operation, outcome=OpType.OK):
     """Return how long the final phase lasts if a numbered operation ends in every second."""
     now_s = 0
-    scenario = Scenario.of(resolve({"env": "sim", "time_limit": 10}))
+    scenario = Scenario(resolve({"env": "sim", "time_limit": 10}))
     aside = SimpleNamespace(restarts=lambda: 0)
     calls = FinalCalls(scenario, None, aside, lambda: now_s * 10**9, LIMIT_S, (), None)
     for now_s in count(1):

@@ -6,7 +6,7 @@ import pytest
 from tests.control.run.final.ticket_runs import tickets_with
 
 import labrys
-from labrys.control.judging.rules.remarks import Awaited, Ending
+from labrys.control.judging.rules.remarks import Awaited, EndOfWait
 from labrys.control.run.final.patience import Waiting
 from labrys.control.scenario.resolve import resolve
 from labrys.control.scenario.scenario import Scenario
@@ -34,10 +34,10 @@ def waited(folder, awaited, takes_s, members="pass", **fields):
     ("awaited", "setting"),
     [(Awaited.RECOVERY, "healthy_within_s"), (Awaited.WORK, "eventually_within_s")],
 )
-@pytest.mark.parametrize(("takes_s", "ending"), [(310, Ending.IN_TIME), (900, Ending.NEVER)])
+@pytest.mark.parametrize(("takes_s", "ending"), [(310, EndOfWait.IN_TIME), (900, EndOfWait.NEVER)])
 def test_labrys_waits_for_minutes_and_says_so(tmp_path, awaited, setting, takes_s, ending):
     is_over, endings, said = waited(tmp_path, awaited, takes_s)
-    assert (is_over, endings) == (ending is Ending.IN_TIME, [ending])
+    assert (is_over, endings) == (ending is EndOfWait.IN_TIME, [ending])
     assert "waiting up to 6 minutes" in said
     assert setting in said
 

@@ -37,7 +37,7 @@ def test_a_recap_knows_what_the_whole_history_says(
     monkeypatch.setattr("labrys.control.run.final.recap._BATCH_LINES", 7)
     run = RunDirectory(path)
     scenario, history, faults = (
-        Scenario.of(spec_of(run)),
+        Scenario(spec_of(run)),
         run.read_history(),
         read_ledger(run.ledger),
     )
@@ -58,7 +58,7 @@ def test_a_recap_knows_what_the_whole_history_says(
 
 
 def test_a_recap_leaves_malformed_lines_to_the_check() -> None:
-    recap = Recap(Scenario.of(resolve({"env": "sim"})), tuple)
+    recap = Recap(Scenario(resolve({"env": "sim"})), tuple)
     recap.see(b'{"type":"invoke","process":0,"f":"read","key":7}\n')
     recap.see(b'{"type":"nonsense"}\n')
     recap.see(b'{"type":"ok","process":1,"f":"read","key":"k"}\n')
@@ -79,7 +79,7 @@ def test_with_a_recap_the_same_final_phase_needs_no_history(
     class AsOnRealNodes(Recording):
         def __init__(self, *arguments: Any) -> None:
             super().__init__(*arguments)
-            self.recap = Recap(Scenario.of(spec), tuple)
+            self.recap = Recap(Scenario(spec), tuple)
             self._recorder._see_line = self.recap.see
 
         def so_far(self) -> Any:

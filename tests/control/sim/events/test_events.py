@@ -12,7 +12,7 @@ from labrys.control.experiments.shrinking.smaller import explicit, with_faults
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.nemesis.timing.fault_plan import at_their_places
 from labrys.control.report.data.faults import fault_lives
-from labrys.control.run.lifecycle import Outcome, run_test
+from labrys.control.run.lifecycle import RunOutcome, run_test
 from labrys.control.run.options import RunOptions
 from labrys.control.scenario.resolve import resolve
 from labrys.control.spec.spec import Spec
@@ -33,11 +33,11 @@ def spec_of(mode: str, faults: Any, **more: Any) -> Spec:
     return resolve(fields | {"fault_interval": 0.1, "fault_quiet": 0.6} | more)
 
 
-def played(spec: Spec, folder: Path) -> Outcome:
+def played(spec: Spec, folder: Path) -> RunOutcome:
     return run_test(spec, folder, RunOptions(draw=False))
 
 
-def events_of(outcome: Outcome) -> list[dict[str, Any]]:
+def events_of(outcome: RunOutcome) -> list[dict[str, Any]]:
     return [event.at for event in read_ledger(outcome.run.ledger) if event.at]
 
 

@@ -191,7 +191,7 @@ def test_threads_are_no_longer_delayed_after_the_main_phase(tmp_path):
 @simulated
 def test_moves_crash_the_role_with_data_although_another_is_larger(tmp_path):
     spec = spec_of(["kill"], fault_rounds=None, rate=200, moves=3)
-    assert {move.role for move in Scenario.of(spec).timing.moves} == {"store"}
+    assert {move.role for move in Scenario(spec).timing.moves} == {"store"}
     outcome = played(spec, tmp_path)
     assert {node for event in read_ledger(outcome.run.ledger) for node in event.targets} == {
         "store"

@@ -17,7 +17,7 @@ from labrys.control.errors import UsageError
 from labrys.control.scenario.resolve import resolve
 from labrys.control.systems.builtin.etcd_revisions.client import Revisions
 from labrys.control.systems.builtin.etcd_revisions.gateway import Known, encoded
-from labrys.control.systems.builtin.etcd_revisions.watch import Watch
+from labrys.control.systems.builtin.etcd_revisions.watch import OpenWatch
 from labrys.control.systems.builtin.etcd_revisions.workload import WORKLOADS
 from labrys.workloads.client import DefiniteError
 
@@ -49,7 +49,7 @@ def watch(known, start, *messages, node="n1"):
     gateway = SimpleNamespace(
         known=known, node=node, revision=4, stream=lambda *_: stream(*messages)
     )
-    return Watch(gateway, start, asks_progress=False)
+    return OpenWatch(gateway, start, asks_progress=False)
 
 
 @pytest.fixture
