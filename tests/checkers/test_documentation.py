@@ -3,6 +3,8 @@
 import contextlib
 import io
 import re
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -12,6 +14,10 @@ from tests.checkers.oracle import Act
 from labrys.checkers.catalogue import names
 from labrys.checkers.history import encode_op
 from labrys.checkers.transactions.levels import LEVELS
+from labrys.checkers.verdict import EXIT_CODES, Verdict
+from labrys.control.judging.failures.names import failures_of
+from labrys.control.store.run_directory import find_run
+from labrys.control.systems.example import mydb
 
 _PAGE = (Path(__file__).resolve().parents[2] / "docs" / "checkers.md").read_text()
 _EXAMPLES = re.findall(r"```python\n(.*?)```", _PAGE, re.DOTALL)
@@ -32,8 +38,34 @@ def test_example_runs(
 
 
 def test_page_names_every_model_and_level() -> None:
-    assert len(_EXAMPLES) == 2
+    assert len(_EXAMPLES) == 4
     for name in names():
         assert f"`{name}`" in _PAGE, name
     for name in LEVELS:
         assert name in _PAGE or name.startswith("strong-"), name
+
+
+@pytest.mark.integration(needs="simulator")
+@pytest.mark.parametrize(
+    ("logged", "verdict", "failures"),
+    [((), "unknown", []), ((3, 7), "valid", []), ((7, 3), "invalid", ["snapshots:old-snapshot"])],
+)
+def test_the_own_checker_judges_a_run_and_its_stored_copy(
+    logged, verdict, failures, tmp_path, monkeypatch
+):
+    monkeypatch.chdir(tmp_path)
+    printed = "".join(f'print("snapshot {index}", flush=True)\n' for index in logged)
+    service = Path(mydb.__file__).with_name("mydb_service.py")
+    Path(service.name).write_text(printed + service.read_text())
+    checker, hook = _EXAMPLES[2:]
+    system = (
+        Path(mydb.__file__).read_text().replace("    def install(", f"{hook}\n    def install(")
+    )
+    Path("db.py").write_text(f"{checker}\n{system}")
+    flags = ["--env", "sim", "--nodes", "1", "--time-limit", "2", "--rate", "20", "--seed", "1"]
+    for words in (["test", "--system", "./db.py", *flags], ["check", "latest"]):
+        done = subprocess.run([sys.executable, "-m", "labrys", *words], capture_output=True)
+        assert done.returncode == EXIT_CODES[Verdict(verdict)], done
+    results = find_run("latest", Path("runs")).stored_results()
+    assert results.checkers["snapshots"].verdict == verdict
+    assert [each.name for each in failures_of(results)] == failures
