@@ -63,7 +63,7 @@ class Results(msgspec.Struct, frozen=True):
     """Of a cluster that stayed down after the heal: what the liveness checker is given."""
     timers: dict[str, Any] = {}
     """By role: the longest timer that was pending at the end of a simulated run."""
-    _masked: str | msgspec.UnsetType = msgspec.field(default=msgspec.UNSET, name="masked")
+    masked: str | msgspec.UnsetType = msgspec.UNSET
     """If the checkers saw values that are stored only as labels: a checksum of the stored history
     and logs, for which these results stand."""
     load: Load | None = None

@@ -42,7 +42,7 @@ def at_first_proof(run: RunDirectory, sighting: Sighting) -> Sighting:
     dropped = {each.call for each in later if is_read(each.invoke) or each.invoke.time > op.time}
     return replace(
         sighting,
-        message=onlooker.violation,
+        headline=onlooker.violation,
         ended_s=op.time / 1e9 - main_began_s(history),
         ops=tuple(sorted({*sighting.ops, proof.call} - dropped)),
     )

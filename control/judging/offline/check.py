@@ -258,7 +258,7 @@ def _check_as(run: "RunDirectory", spec: "Spec", reading: Reading) -> Checked:
             checkers = _judged_again(run, spec, results, budget)
     except HistoryError as error:  # of a long history, which is read only now
         raise UsageError(str(error)) from error
-    if results._masked is not msgspec.UNSET:
+    if results.masked is not msgspec.UNSET:
         checkers = _despite_masking(run, results, checkers, has_new_level=reading.level is not None)
     verdict = judge.conclude_verdict(checkers, failed=bool(results.errors))
     how = {"workload": spec.workload} if results.model is None else {"model": results.model}
@@ -283,7 +283,7 @@ def _despite_masking(
         return again
     is_same_test = False
     with suppress(OSError):  # the files are not as they were
-        is_same_test = not has_new_level and evidence_checksum(run.path) == stored._masked
+        is_same_test = not has_new_level and evidence_checksum(run.path) == stored.masked
     note = (
         "the checks that need them are not repeated, and keep their results"
         if is_same_test

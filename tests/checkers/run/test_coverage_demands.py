@@ -12,10 +12,10 @@ WAITED = {"event": "file"}
 MET = {"event": "file", "place": "rename log"}
 
 
-def fault(number, kind, bit=True, at=None):
+def fault(number, kind, took_effect=True, at=None):
     return [
         FaultEvent(number, FaultStage.APPLIED, 1, kind, at=at or {}),
-        FaultEvent(number, FaultStage.EVIDENCE, 2, kind, bit=bit),
+        FaultEvent(number, FaultStage.EVIDENCE, 2, kind, took_effect=took_effect),
     ]
 
 
@@ -26,17 +26,17 @@ def repeated(kills=1, **more):
 @pytest.mark.parametrize(
     ("demands", "kill", "has_paused", "verdict"),
     [
-        (Demands(), {"bit": False}, True, "unknown"),
-        (Demands(optional={"kill"}), {"bit": False}, True, "valid"),
-        (Demands(optional={"kill"}), {"bit": False}, False, "unknown"),
-        (Demands(optional={"kill", "pause"}), {"bit": False}, False, "unknown"),
+        (Demands(), {"took_effect": False}, True, "unknown"),
+        (Demands(optional={"kill"}), {"took_effect": False}, True, "valid"),
+        (Demands(optional={"kill"}), {"took_effect": False}, False, "unknown"),
+        (Demands(optional={"kill", "pause"}), {"took_effect": False}, False, "unknown"),
         (Demands(events=AT_FILE), {"at": MET}, True, "valid"),
         (Demands(events=AT_FILE), {"at": WAITED}, True, "unknown"),
         (Demands(optional={"pause"}, events=AT_FILE), {"at": WAITED}, False, "unknown"),
-        (repeated(), {"bit": False}, False, "valid"),
-        (repeated(kills=2), {"bit": False}, False, "unknown"),
-        (repeated(needs_places=True), {"bit": False, "at": MET}, False, "valid"),
-        (repeated(needs_places=True), {"bit": False, "at": WAITED}, False, "unknown"),
+        (repeated(), {"took_effect": False}, False, "valid"),
+        (repeated(kills=2), {"took_effect": False}, False, "unknown"),
+        (repeated(needs_places=True), {"took_effect": False, "at": MET}, False, "valid"),
+        (repeated(needs_places=True), {"took_effect": False, "at": WAITED}, False, "unknown"),
         (repeated(needs_places=True), {"at": WAITED}, True, "unknown"),
         (repeated(crashes={"file": 1}), {"at": MET | {"role": "leader"}}, True, "valid"),
         (repeated(crashes={"file": 2}), {"at": MET | {"role": "leader"}}, True, "unknown"),

@@ -111,7 +111,7 @@ def stored(folder, spec, ops, log):
             started_at=datetime.now(UTC),
             duration_ns=0,
             errors=(),
-            _masked=checksum_if_masked(folder, {}),
+            masked=checksum_if_masked(folder, {}),
         )
     run.write_results(results.without_credentials())
     return run
