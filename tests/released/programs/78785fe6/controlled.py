@@ -6,11 +6,11 @@ from labrys.system import Fault
 
 
 class Controlled(hosts.Hosts):
-    log_files = ("*/*/segment-*",)  # not logs of text, but what a backup has to copy
+    backed_up = ("*/*/segment-*",)  # not logs of text, but what a backup has to copy
 
     def install(self, node):
         super().install(node)
-        self.upload(node, {"backup.txt": "\n".join(self.log_files).encode()})
+        self.upload(node, {"backup.txt": "\n".join(self.backed_up).encode()})
 
 
 class Erase(Fault):
