@@ -64,6 +64,12 @@ def migrated_place(stored: str) -> str:
     return _SPELLED_OUT.sub("#", stored)
 
 
+def migrated_pattern(stored: str) -> str:
+    """Return a pattern that also matches today's spelling of its places."""
+    today = migrated_place(stored)
+    return stored if today == stored else f"{stored}|{today}"
+
+
 def _is_before_0_5(spec: Path) -> bool:
     with suppress(OSError), spec.open("rb") as file:  # Whoever needs the file reports that.
         return _BEFORE_0_5.match(file.readline()) is not None

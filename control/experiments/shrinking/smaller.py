@@ -4,6 +4,7 @@ Each function returns another spec and runs nothing. The caller finds out whethe
 and also refuses a spec that cannot run.
 """
 
+import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import accumulate, pairwise
@@ -19,7 +20,7 @@ from labrys.control.experiments.times import operations_of as operations_of
 from labrys.control.experiments.times import since as since
 from labrys.control.experiments.times import until as until
 from labrys.control.experiments.times import without_span as without_span
-from labrys.control.nemesis.disks.places import matches
+from labrys.control.migrations.specs import migrated_pattern
 from labrys.control.nemesis.events.events import WITHIN_MAX_S
 from labrys.control.nemesis.events.watches import place_of_request
 from labrys.control.nemesis.timing.planned_fault import PlannedFault
@@ -71,7 +72,8 @@ def shifted_in_requests(spec: Spec) -> Iterator[Spec]:
 
     def shifted(fault: PlannedFault, factor: float) -> PlannedFault:
         plan = fault.plan or {}
-        meets_one = any(matches(plan.get("matching") or "", place) for place in places)
+        pattern = migrated_pattern(plan.get("matching") or "")
+        meets_one = any(re.search(pattern, place) for place in places)
         if not (plan.get("after_s") and meets_one):
             return fault
         after_s = round(plan["after_s"] * factor, 6)

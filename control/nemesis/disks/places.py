@@ -14,8 +14,6 @@ import random
 import re
 from collections import Counter, deque
 
-from labrys.control.migrations.specs import migrated_place
-
 CAN_TEAR = "across sectors"
 """In the place of a flush: the file has grown into another sector, so it can be torn."""
 _CHANCE_MAX = 1 / 6
@@ -31,11 +29,6 @@ _TEMPORARY = re.compile(r"(?<=tmp)[a-z0-9_]{8}(?![a-z0-9])")
 def without_numbers(text: str) -> str:
     """Return a name or a line with # for each number: all segments of a log are one place."""
     return _NUMBER.sub("#", _TEMPORARY.sub("#", text))
-
-
-def matches(pattern: str, place: str) -> bool:
-    """Whether a place has a pattern, which may come from an earlier release."""
-    return any(re.search(each, place) for each in (pattern, migrated_place(pattern)))
 
 
 class Steps:
@@ -81,7 +74,7 @@ class Places:
         One that `is_poor` is chosen only when any will do.
         """
         if self._matching is not None:
-            return matches(self._matching, place)
+            return bool(re.search(self._matching, place))
         if is_poor and waited_s < self._choosy_s:
             return False
         if place not in self._passed_s:

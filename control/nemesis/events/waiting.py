@@ -7,6 +7,7 @@ from typing import Any, ClassVar, Final, Protocol, runtime_checkable
 from labrys.checkers.op import Op
 from labrys.control.environments.base import Environment
 from labrys.control.errors import UsageError
+from labrys.control.migrations.specs import migrated_pattern
 from labrys.control.nemesis.events import event_options, events
 from labrys.control.nemesis.events.events import ACK, LOG, REQUEST, TIME
 from labrys.control.nemesis.events.watches import (
@@ -79,7 +80,7 @@ class WaitingFault(FaultPackage):
         wish = Wish(
             planned.targets,
             events.within_s(plan),
-            plan.get("matching"),
+            (matching := plan.get("matching")) and migrated_pattern(matching),
             str(plan.get("draw")),
             plan.get("after_s"),
             plan.get("within_writes"),

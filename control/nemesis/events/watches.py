@@ -6,6 +6,7 @@ event. Only a faulty disk stops the program right there. Those for simulated pro
 """
 
 import random
+import re
 import threading
 from collections import defaultdict, deque
 from collections.abc import Callable, Mapping, Sequence
@@ -17,7 +18,7 @@ from labrys.control.environments.base import Environment
 from labrys.control.environments.supervisor import supervisor_of
 from labrys.control.errors import ClusterError
 from labrys.control.nemesis.disks.layer import Layer
-from labrys.control.nemesis.disks.places import Places, matches, without_numbers
+from labrys.control.nemesis.disks.places import Places, without_numbers
 from labrys.control.nemesis.package import each
 from labrys.control.systems.base import System
 
@@ -50,7 +51,7 @@ class Wish(NamedTuple):
 
     def matches(self, place: str) -> bool:
         """Whether an event at this place may be the one."""
-        return matches(self.matching or "", place)
+        return bool(re.search(self.matching or "", place))
 
     def takes_ack(self, op: Op, waited_s: float) -> bool:
         """Whether this acknowledgement is the one. Targets such as followers may never give one."""

@@ -4,6 +4,8 @@ import re
 from collections import Counter
 from random import Random
 
+from labrys.control.migrations.specs import migrated_pattern
+from labrys.control.nemesis.disks import layer
 from labrys.control.nemesis.disks.places import _NUMBER, Places, Steps, without_numbers
 
 
@@ -31,7 +33,7 @@ def test_temporary_files_are_one_place_that_the_patterns_of_earlier_releases_mat
     for _ in range(500):
         name = f"tmp{''.join(rng.choices('abcdefghijklmnopqrstuvwxyz0123456789_', k=8))}.json"
         assert without_numbers(name) == "tmp#.json"
-        places.begin(1, re.escape(f"write {_NUMBER.sub('#', name)}"), "")
+        places.begin(1, migrated_pattern(re.escape(f"write {_NUMBER.sub('#', name)}")), "")
         assert places.chooses("write tmp#.json", 0)
         assert not places.chooses("write tmp.json", 0)
     for name in ("tmp_state", "tmp_snapshot", "snapshot.tmp"):
@@ -47,3 +49,13 @@ def test_files_that_differ_in_numbers_are_one_place() -> None:
     assert (
         steps.before("remove", "log-6") == "before remove log-#, after write log-# and flush log-#"
     )
+
+
+def test_what_runs_on_the_nodes_imports_nothing_else_of_labrys() -> None:
+    imported = {
+        module
+        for source in layer._SOURCES
+        for module in re.findall(r"^\s*(?:from|import) (labrys\S*)", source.read_text(), re.M)
+    }
+    package = "labrys.control.nemesis.disks"
+    assert imported <= {package, *(f"{package}.{source.stem}" for source in layer._SOURCES)}
