@@ -125,6 +125,6 @@ def _divergence_lines(found: Comparison) -> Iterator[str]:
         if divergence is None:
             yield f"{name:<10} the same {what} in both runs, ignoring timing"
             continue
-        yield f"{name:<10} the same {what} up to number {divergence.place}, then"
+        yield f"{name:<10} the {what} first differ at number {divergence.place + 1}:"
         for letter, op in (("A", divergence.a), ("B", divergence.b)):
             yield f"  {letter}  {'has no more' if op is None else op_line(op)}"

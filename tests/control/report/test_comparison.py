@@ -169,7 +169,7 @@ def test_compare_tells_people_and_programs(
     assert "spec       the same" in lines
     assert "  linearizable: invalid | null" in lines
     assert "faults     3, the same ones in the same order" in lines
-    assert "history    the same events up to number 50, then" in lines
+    assert "history    the events first differ at number 51:" in lines
     assert lines[-1] == "  B  has no more"
     code, out, _ = said(capsys, "compare", *map(str, pair), "--json")
     facts = json.loads(out)
