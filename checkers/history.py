@@ -143,7 +143,7 @@ class Operation(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def is_info(self) -> bool:
-        """Whether nobody knows."""
+        """Whether the outcome is unknown."""
         return self.completion is None or self.completion.type is INFO
 
 

@@ -39,8 +39,9 @@ _TIMES_OWN_CHECK: Final = 4
 _LISTED_MAX: Final = 10
 _READING_CHARS_MAX: Final = 100
 _ERROR_CHARS_MAX: Final = 1_000
-_OF_OUTCOMES: Final = frozenset({"availability", "coverage", "evidence", "liveness", "stats"})
 """An error may quote a file, which can have lines of any length; longer messages are cut."""
+_OF_OUTCOMES: Final = frozenset({"availability", "coverage", "evidence", "liveness", "stats"})
+"""The checkers that read only times and outcomes, which masking does not change."""
 
 # Modules for runs are imported only when needed, which halves the time for a single file.
 
