@@ -10,6 +10,7 @@ from tests.promises.promise_runs import run_service
 from tests.promises.test_bugs import call
 from tests.results import results_from
 
+from labrys.checkers.fault_kinds import USUAL
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict, combine
 from labrys.control.base.interruption import Interruption
 from labrys.control.errors import UsageError
@@ -242,7 +243,7 @@ def test_a_written_test_states_its_release_and_the_faults_of_its_variations(tmp_
     today = survivable.survivable_kinds(spec)
     (file := tmp_path / "test.yaml").write_text(in_yaml(spec, "failure", "size", []))
     assert f"# Written by labrys {RELEASE}." in file.read_text()
-    monkeypatch.setattr(survivable, "_USUAL", (*survivable._USUAL, "clock"))  # a later release
+    monkeypatch.setattr(survivable, "_USUAL", (*USUAL, "clock"))  # a later release
     assert survivable.survivable_kinds(spec) == [*today, "clock"]
     assert survivable.survivable_kinds(resolve(read_spec(file))) == today
 
