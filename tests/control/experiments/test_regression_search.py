@@ -243,7 +243,7 @@ def test_a_written_test_states_its_release_and_the_faults_of_its_variations(tmp_
     today = survivable.survivable_kinds(spec)
     (file := tmp_path / "test.yaml").write_text(in_yaml(spec, "failure", "size", []))
     assert f"# Written by labrys {RELEASE}." in file.read_text()
-    monkeypatch.setattr(survivable, "_USUAL", (*USUAL, "clock"))  # a later release
+    monkeypatch.setattr(survivable, "USUAL", (*USUAL, "clock"))  # a later release
     assert survivable.survivable_kinds(spec) == [*today, "clock"]
     assert survivable.survivable_kinds(resolve(read_spec(file))) == today
 
