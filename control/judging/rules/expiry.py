@@ -107,7 +107,7 @@ def excuse_expiry(results: Results, facts: Facts) -> Results:
             again = (facts.judge_part(checker, each) for each in (while_young, of_young))
             if lapse or any(each.verdict is Verdict.VALID for each in again):
                 amended[checker.name] = _excused(found)
-    amended |= _of_final_phase(results, events, late, is_lapsed=lapse is not None)
+    amended |= _of_final_phase(results, facts, late, while_young, is_lapsed=lapse is not None)
     excused = [results[name] for name in failed if amended[name].verdict is Verdict.VALID]
     if excused and lapse is not None:
         amended[NAME] = _question_of_credentials(lapse, lifetimes)
@@ -189,15 +189,23 @@ def _of_data(
 
 
 def _of_final_phase(
-    results: Results, events: Events, old: Collection[str | None], *, is_lapsed: bool
+    results: Results,
+    facts: Facts,
+    old: Collection[str | None],
+    while_young: Part,
+    *,
+    is_lapsed: bool,
 ) -> Results:
     """Accept final reads and writes that failed because their objects were gone."""
-    refused = [one for one in events.of_phase(FINAL) if not one.is_ok]
+    refused = [one for one in facts.events.of_phase(FINAL) if not one.is_ok]
     gone = {one.key for one in refused if one.key in old and _looks_gone(one)}
     is_all_gone = bool(refused) and all(one.key in gone for one in refused)
     amended: Results = {}
     if (is_lapsed or is_all_gone) and "not_recovered" in results[_liveness.NAME].data:
-        amended[_liveness.NAME] = CheckResult(Verdict.VALID, _EXCUSED)
+        liveness = next(one for one in facts.checkers if isinstance(one, _liveness.Liveness))
+        earlier = facts.judge_part(liveness.of_stalls(), while_young)
+        has_stalled = earlier.verdict is Verdict.INVALID
+        amended[_liveness.NAME] = earlier if has_stalled else CheckResult(Verdict.VALID, _EXCUSED)
     items: dict[str, Any] = dict(results[_evidence.NAME].data)
     for name, item in items.items():
         keys = [*item.get("unread", ()), *item.get("read_only_keys", ())]

@@ -131,3 +131,31 @@ def test_a_subclass_of_a_user_may_read_anything():
         pass
 
     assert not is_of_run(Own())
+
+
+EXPIRING = """
+from labrys.system import ProcessSystem
+class Db(ProcessSystem):
+    offers, keeps_data_s, progress_within_s = frozenset({"get", "put"}), 5, 2
+    def command(self, node): return ["db"]
+    def client(self, node, access): ...
+"""
+
+
+@pytest.mark.parametrize(("refusals", "found"), [(0, []), (30, ["stall"])])
+def test_an_expiry_that_explains_a_failed_recovery_hides_no_stall(refusals, found, tmp_path):
+    (tmp_path / "db.py").write_text(EXPIRING)
+    spec = resolve({"system": str(tmp_path / "db.py"), "env": "netns", "nodes": 1})
+    run = Played()
+    for value in range(100):
+        is_refused = 1 <= value <= refusals
+        run.op("write", value=value, error="unavailable" if is_refused else None)
+    run.heal().op("read", error="not-found")
+    results = judge.judge_run(
+        Scenario(spec),
+        history_of(run),
+        **{"faults": (), "logs": {}, "end_states": {}, "budget": Limits()},
+        not_recovered=NotRecovered({"n1": "not found"}, 30),
+    )
+    failed = (check for check in results.values() if check.verdict is Verdict.INVALID)
+    assert [finding.kind for check in failed for finding in check.findings] == found
