@@ -37,7 +37,7 @@ def running(tmp_path):
     ):
         append_sample(run / "faults.jsonl", event)
     append_sample(run / RESOURCES, Usage(1, 3599 * S, "n1", 7, 5 << 20))
-    with writer.Progress(run).published():
+    with writer.ProgressLog(run).published():
         for second, ok in ((0, 0), (3590, 1000), (3600, 41_000)):
             append_sample(run / PROGRESS, Tally(1, second * S, "main", ok, 2, 3))
         for name in (PROGRESS, RESOURCES, "faults.jsonl"):
@@ -76,7 +76,7 @@ def test_a_killed_run_is_not_in_progress(tmp_path):
 
 def test_a_real_run_reports_while_its_clients_wait_and_during_its_check(tmp_path, monkeypatch):
     monkeypatch.setattr(writer, "_INTERVAL_S", 0.01)
-    progress = writer.Progress(tmp_path)
+    progress = writer.ProgressLog(tmp_path)
     with progress.published():
         progress.begin(SimpleNamespace(is_real=True, clock_ns=lambda: S))
         for process in (0, NEMESIS):

@@ -6,6 +6,7 @@ from typing import Any
 
 from labrys.control.nemesis.package import FaultPackage, Outcome, Planned
 from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.sim.raftkv.machine import Machine
 from labrys.control.sim.raftkv.stage import SimStage
 
@@ -14,7 +15,9 @@ class Rig:
     """Three simulated nodes, unless `fields` of a spec say otherwise."""
 
     def __init__(self, seed: int = 1, **fields: Any) -> None:
-        self.stage = SimStage(resolve({"env": "sim", "nodes": 3, "seed": seed, **fields}), print)
+        self.stage = SimStage(
+            Scenario(resolve({"env": "sim", "nodes": 3, "seed": seed, **fields})), print
+        )
         self.system, self.world = self.stage.system, self.stage.world
 
     def begin(self) -> None:

@@ -199,7 +199,7 @@ def test_refusal_tells_which_version_made_the_run(tmp_path):
         run.read_results()
     assert "made by" not in str(same.value)
     spec.write_text(spec.read_text().replace(f"labrys {RELEASE}", "labrys 9.1") + "flux: 3\n")
-    for read in (run.read_results, run.spec):
+    for read in (run.read_results, lambda: spec_of(run)):
         with pytest.raises(UsageError, match=rf"made by labrys 9\.1, and this is labrys {RELEASE}"):
             read()
 

@@ -3,9 +3,9 @@
 import pytest
 
 from labrys.checkers.op import Op, OpType
-from labrys.control.base.interruption import Interruption
 from labrys.control.environments.docker.containers.user_cluster import ContainersEnvironment
 from labrys.control.run.lifecycle import _Run
+from labrys.control.run.options import RunOptions
 from labrys.control.scenario.resolve import resolve
 from labrys.control.store.new_run import create_run
 from labrys.control.systems.registry import find_system
@@ -47,7 +47,7 @@ def test_a_test_with_a_cluster_does_not_read_what_the_one_before_wrote(spec, tmp
 
 def test_a_run_uses_the_same_prefix(spec, tmp_path):
     directory = create_run(tmp_path, spec)
-    run = _Run(spec, directory, Interruption(), print, print, to_the_end=True, moves=1)
+    run = _Run(spec, directory, RunOptions())
     client = run._clients.at("n1")
     client.open()
     client.invoke(Op(OpType.INVOKE, 0, "write", value=1, key="x"))

@@ -815,8 +815,8 @@ def test_tries_whose_processes_die_are_told(
     monkeypatch: pytest.MonkeyPatch,
     env: str,
 ) -> None:
-    spec = msgspec.structs.replace(spec_of(torn[0]), env=env)
-    monkeypatch.setattr(RunDirectory, "spec", lambda run: spec)
+    spec = msgspec.structs.replace(stored.spec_of(torn[0]), env=env)
+    monkeypatch.setattr(stored, "_resolved", lambda run, fields: spec)
     monkeypatch.setattr("labrys.control.experiments.attempt.fetch_for", lambda spec: os._exit(7))
     monkeypatch.setattr(lifecycle._Run, "set_up", lambda run: os._exit(7))
     with pytest.raises(MachineError, match="every attempt ended without a verdict"):
@@ -851,7 +851,7 @@ def test_evidence_stays_at_the_node_to_which_its_client_had_moved(tmp_path: Path
     history = done.read_history()
     moved = next(each for each in history.operations if each.invoke.node != "n1")
     (evidence,), _ = _planned(done, history, [moved.call])
-    assert spec_of(done).node_names[evidence.worker % 3] == moved.invoke.node
+    assert stored.spec_of(done).node_names[evidence.worker % 3] == moved.invoke.node
     assert evidence.value == moved.invoke.value
 
 

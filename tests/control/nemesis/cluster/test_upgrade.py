@@ -10,7 +10,6 @@ from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import build_packages
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.scenario.resolve import fetch_for, resolve
-from labrys.control.spec import spec as specs
 
 THREE = ("n1", "n2", "n3")
 
@@ -94,7 +93,10 @@ def test_version_that_cannot_be_had_is_refused(system: str, faults: Any, told: s
 
 def test_every_version_is_downloaded_before_the_run(monkeypatch: pytest.MonkeyPatch) -> None:
     fetched: list[object] = []
-    monkeypatch.setattr(specs, "fetch", lambda name, env, options: fetched.append(dict(options)))
+    monkeypatch.setattr(
+        "labrys.control.scenario.resolve.fetch",
+        lambda name, env, options: fetched.append(dict(options)),
+    )
     plan = {"to": "2.12.3", "targets": "named", "nodes": ["n1"]}
     by_plan = [{"at_s": 1, "hold_s": 1, "kind": "upgrade", "plan": plan}]
     fetch_for(resolve({"system": "nats", "faults": {"upgrade": {"to": ["2.12.2"]}}}))
