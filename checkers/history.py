@@ -89,7 +89,7 @@ class HistoryError(ValueError):
 
 
 class Operation(msgspec.Struct, frozen=True, gc=False):
-    """An invocation and what became of it. Without a completion its outcome is unknown: info."""
+    """An invocation and its outcome. Without a completion its outcome is unknown: info."""
 
     invoke: Op
     completion: Op | None

@@ -34,10 +34,11 @@ MAY_BE_FORKED = "# This program may be forked from a process that has imported l
 _LABRYS = str(Path(sys.executable).with_name("labrys"))
 _READ_AT_START = re.compile(r"PYTHON|LD_|LC_|LANG")
 _IMPORTED = """
-    cli.main  cli.stored_runs.export  cli.stored_runs.show  experiments.replay.replay
-    experiments.shrinking.command  experiments.single  hunt.command  judging.offline.check
-    report.data.build  run.lifecycle  sim.programs.stage  sim.raftkv.stage  suite.flags
-    suite.running  systems.builtin.raftkv
+    cli.main  cli.stored_runs.export  cli.stored_runs.show  experiments.regression.regression_search
+    experiments.replay.replay  experiments.shrinking.command  experiments.single  hunt.command
+    judging.offline.check  judging.rules.order  report.data.build  run.lifecycle  sim.native.guest
+    sim.programs.stage  sim.raftkv.stage  suite.flags  suite.running  systems.builtin.raftkv
+    systems.clients.json_client
 """
 """The modules of `labrys.control` that most commands import, with all that these import."""
 _PR_SET_CHILD_SUBREAPER = 36

@@ -9,9 +9,10 @@ from typing import Any, NamedTuple
 from benchmarks.services import FOLDER
 from tests import needs
 from tests.control.systems.needs import needs_package_of
+from tests.fork_server import MAY_BE_FORKED
 from tests.whole_runs import labrys
 
-_WITHOUT_SEARCH = """
+_WITHOUT_SEARCH = f"""{MAY_BE_FORKED}
 from labrys.control.cli.main import main
 from labrys.control.experiments.regression import regression_search
 regression_search.searched_around = lambda exact, *more: exact

@@ -23,7 +23,7 @@ from labrys.control.sim.programs.requirements import isolated
 pytestmark = pytest.mark.integration(needs="simulator")
 
 SERVICES = Path(__file__).parents[2] / "promises/services"
-NODE = Path(__file__).parents[1] / "messaging/node.py"
+NODE = Path(__file__).parents[1] / "maelstrom/node.py"
 SYSTEM = """\
 from pathlib import Path
 from labrys.system import ProcessSystem

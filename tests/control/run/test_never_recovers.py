@@ -99,7 +99,7 @@ DISK = "kind: disk, options: {targets: [db], modes: [readonly]}"
         ("waits-for-clocks", jump(3_600_000), "unknown", "excused"),
         ("gives-up-on-timeouts", PAUSE, "invalid", None),
         ("none", PAUSE, "valid", None),
-        ("none", DISK, "unknown", "excused"),
+        ("none", DISK, "valid", None),  # It serves again after a restart on a sound disk.
     ],
 )
 def test_recovery_of_an_application_and_its_database(tmp_path, habit, fault, verdict, cause):
