@@ -25,7 +25,7 @@ def test_every_edit_applies_and_leaves_valid_python(bug, tmp_path):
 def test_a_headline_may_not_deny_that_a_bug_needs_a_fault(tmp_path, label, agrees):
     bug = next(each for each in CATALOGUE.bugs if each.name == "redis-py-pool-deadlock")
     finding = {"message": "It hangs.", "data": {"needs": {"kinds": ["kill"]}, LABEL: label}}
-    checkers = {"liveness": {"verdict": "invalid", "findings": [finding]}}
+    checkers = {"liveness": {"verdict": "invalid", "summary": "", "findings": [finding]}}
     (tmp_path / "results.json").write_text(json.dumps({"checkers": checkers}))
     assert _names_the_cause(bug, tmp_path) == agrees
 

@@ -223,6 +223,9 @@ def _has_failed_assert(events: EventFile) -> bool:
 
 def _contains(events: EventFile, *codes: str) -> bool:
     """Look for error codes in the bytes, which is much faster than to read the events."""
+    if events.history is not None:
+        errors = {repr(op.error) for op in events.history.ops if op.error is not None}
+        return any(code in error for error in errors for code in codes)
     pieces = (lines for name in (events.name, *events.joined) for lines in EventFile(name).pieces())
     try:
         return any(code.encode() in lines for lines in pieces for code in codes)

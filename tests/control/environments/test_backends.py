@@ -19,6 +19,7 @@ NOT_ABOUT_A_BACKEND = {
     "spec/compose/supported.py": "the driver of a volume",
     "cli/new/ci/origins.py": "the scheme of a URL",
     "environments/docker/containers/isolation.py": "the driver of a volume",
+    "migrations/specs.py": "the name as earlier releases stored it",
     "systems/user_code/own_file.py": "validates only_env",
 }
 WITH_IMAGE = """

@@ -38,8 +38,8 @@ def test_a_signal_between_two_steps_of_the_simulation_ends_the_run_in_order(
     real = World.spawn
 
     def spawn(self: World, work: Callable[[], object]) -> None:
-        if not isinstance(self.idle, Interrupting):
-            self.idle = Interrupting(self.idle)
+        if not isinstance(self._idle, Interrupting):
+            self._idle = Interrupting(self._idle)
         real(self, work)
 
     monkeypatch.setattr(World, "spawn", spawn)
