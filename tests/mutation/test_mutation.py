@@ -72,7 +72,7 @@ def test_client_that_ignores_responses_leaves_survivors() -> None:
     ("name", "check"),
     [
         ("marked/products", "results._InAnyOrder.__eq__"),
-        ("marked/pools", "model.agrees"),
+        ("marked/pools", "model._agrees"),
         ("marked/vouchers", "kept._Kept._see_id"),
     ],
 )
