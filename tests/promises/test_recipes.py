@@ -48,6 +48,25 @@ def test_one_process_of_a_library_is_killed_while_the_others_continue(tmp_path, 
     assert "broken-connection" in (tmp_path / "latest" / "history.jsonl").read_text()
 
 
+@pytest.mark.integration(needs="native")
+@pytest.mark.parametrize(("level", "verdict"), [("EXTRA", "valid"), ("FULL", "invalid")])
+def test_the_careful_bank_keeps_its_last_commit_in_a_power_failure(tmp_path, level, verdict):
+    (tmp_path / "bank.py").write_text((RECIPES / "bank.py").read_text().replace("EXTRA", level))
+    calls = [
+        {"at_s": 0.1, "f": "open_account", "key": "a"},
+        {"at_s": 0.4, "f": "open_account", "key": "b"},
+        *({"at_s": 2 + tenths / 10, "f": "no_money_is_lost"} for tenths in range(10)),
+        {"at_s": 3, "f": "transfer", "key": "a", "value": {"to": "b"}},
+        {"at_s": 3.5, "f": "no_money_is_lost"},
+    ]
+    operations = json.dumps([call | {"worker": 0} for call in calls])
+    power = "[{at_s: 0.8, hold_s: 0.1, kind: power, options: {unsynced: [lose], at: [time]}}]"
+    words = ("--env", "sim", "--system-option", "style=careful", "--time-limit", "4")
+    steps = ("--operations", operations, "--fault-plan", power)
+    results, output = run(tmp_path / "runs", tmp_path / "bank.py", *words, *steps)
+    assert results["verdict"] == verdict, output
+
+
 IN_CLIENTS = """
 from labrys.system import *
 

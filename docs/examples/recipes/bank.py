@@ -22,6 +22,7 @@ class Accounts:
     def __init__(self, path, style):
         begin = None if style == "careless" else "IMMEDIATE"  # None commits each statement
         self.db = sqlite3.connect(path, timeout=1, isolation_level=begin)
+        self.db.execute("PRAGMA synchronous = EXTRA")  # or a power failure can undo a commit
         self.db.execute("CREATE TABLE IF NOT EXISTS accounts (name PRIMARY KEY, balance)")
 
     @creates
