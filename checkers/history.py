@@ -220,7 +220,7 @@ class History:
 
     @property
     def client_ops(self) -> tuple[Op, ...]:
-        """The clients' events, without those of the nemesis."""
+        """Only the clients' events, and not the nemesis's."""
         return tuple(op for op in self.ops if op.is_client)
 
     def operations_by_key(self) -> dict[str | None, list[Operation]]:

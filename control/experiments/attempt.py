@@ -55,7 +55,7 @@ class Ended(msgspec.Struct, frozen=True):
     kinds: tuple[str, ...] = ()
     """The kinds of the findings that make it invalid; the name of a checker that gives none."""
     failures: tuple[Named, ...] = ()
-    _is_harmless: bool = msgspec.field(default=False, name="is_harmless")
+    is_harmless: bool = False
     """Whether it is unknown for a reason that says nothing about the system."""
     is_otherwise_valid: bool = False
     """Whether all checks that have found no failure are valid."""
@@ -64,14 +64,14 @@ class Ended(msgspec.Struct, frozen=True):
     hidden: dict[str, str] = {}
     """The headline of each known bug that this search has found, by its name."""
     figures: Figures = {}
-    is_partial: bool = msgspec.field(default=False, name="is_partial")
+    is_partial: bool = False
     """Whether its main phase was cut short."""
-    contention: float | None = msgspec.field(default=None, name="contention")
+    contention: float | None = None
     """How busy the machine was, if the run was in real time."""
 
     @property
     def judgement(self) -> Judgement:
-        return Judgement(self.verdict, self.failures, self._is_harmless, self.is_otherwise_valid)
+        return Judgement(self.verdict, self.failures, self.is_harmless, self.is_otherwise_valid)
 
 
 class Attempt(Protocol):
@@ -224,7 +224,7 @@ def _run(spec: Spec, runs_dir: Path, options: RunOptions, searches: bool) -> End
         rerun=results.rerun,
         kinds=kinds_of(results),
         failures=tuple(named_failures(results)),
-        _is_harmless=is_harmless(results),
+        is_harmless=is_harmless(results),
         is_otherwise_valid=is_otherwise_valid(results),
         remarks=tuple(remarks),
         hidden=hidden,

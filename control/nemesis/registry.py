@@ -37,7 +37,7 @@ other name. Such a fault takes the place of the built-in one."""
 
 
 def packages_for(system: str) -> Mapping[str, type[FaultPackage]]:
-    """Return all kinds of faults by name: those of labrys, and those in the system's own file.
+    """Return all kinds of faults by name, whether built in or from the system's own file.
 
     Raises UsageError.
     """

@@ -114,7 +114,7 @@ def fields_now(run: RunDirectory) -> dict[str, Any]:
 
 
 def _copies(run: RunDirectory, fields: Mapping[str, Any]) -> dict[str, str]:
-    """Return those of the fields whose files have a copy in this folder, with its path."""
+    """Return the path of the run's copy for each field whose file has one."""
     return {
         field: file_names.joined(run.path / COPIES[field], inside)
         for field, _, inside in places.named_files(fields)

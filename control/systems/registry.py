@@ -214,7 +214,7 @@ def workload_with_model(name: str) -> Workload[Any] | None:
 
 
 def workloads_for(system: str) -> Mapping[str, Workload[Any]]:
-    """Return all workloads by name: those of labrys, and those in the system's own file.
+    """Return all workloads by name, whether built in or from the system's own file.
 
     Raises UsageError.
     """

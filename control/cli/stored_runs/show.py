@@ -57,7 +57,7 @@ def show_file(run: RunFiles, *, as_json: bool) -> None:
 
 
 def _commands(run: RunDirectory) -> dict[str, str]:
-    """Return those of a run's results, as they work from here."""
+    """Return the run's commands `rerun` and `recheck`, as they work from this folder."""
     spec = read_spec(run.path / SPEC, None, [])
     results = from_here(RunFiles(run.path, spec, run.stored_results())).results
     commands = {"rerun": results.rerun, "recheck": results.recheck}

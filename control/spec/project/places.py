@@ -44,7 +44,7 @@ def in_project(fields: Mapping[str, Any], spec: Path) -> dict[str, Any]:
 
 
 def in_sources(fields: Mapping[str, Any], run_dir: Path) -> dict[str, str]:
-    """Return those of the fields whose files a run keeps, with the paths of these, unpacked.
+    """Unpack the files that a run has stored, and return their paths by field.
 
     Raises MachineError.
     """
