@@ -13,11 +13,13 @@ import bisect
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
+from operator import attrgetter
 from pathlib import Path
-from typing import Any, Final, NamedTuple, cast
+from typing import Any, Final, NamedTuple, Self
 
 import msgspec
 from msgspec import UNSET, UnsetType
+from msgspec.structs import force_setattr
 
 from labrys.checkers.formats.json_events import decode_event, read_lines
 from labrys.checkers.formats.text_file import LineError, not_utf8, read_utf8
@@ -168,7 +170,6 @@ class History:
     Events without an index get their position. Indices must rise; they name ops in findings.
     """
 
-    ops: tuple[Op, ...]
     operations: tuple[Operation, ...]
     """The clients' operations, in order of invocation."""
     torn: bool
@@ -192,20 +193,30 @@ class History:
 
         `clients` says which processes are new numbers of earlier ones.
         """
-        self.ops = tuple(_numbered(ops, monotonic))
-        operations, answer = _paired(self.ops)
-        if clients:
-            operations = [
-                Operation(one.invoke, one.completion, clients.get(cast(int, one.process)))
-                for one in operations
-            ]
-        self.operations = tuple(operations)
+        numbered, pairing = list(ops), Pairing(monotonic=monotonic, clients=clients)
+        self.operations = tuple(pairing.add(numbered))
+        self.ops = tuple(numbered)
         self.torn = torn
         self.readings = readings or {}
         self.doubts = tuple(doubts)
-        if answer is not None:
+        if answer := _first_answer(pairing.overruled, self.operations):
             self.doubts += (_about_values(self, answer, clients),)
-        self.phases = Phases(self.ops)
+        self._remarks: Sequence[Op] = pairing.remarks
+        self.phases = Phases(self._remarks)
+
+    @classmethod
+    def paired(cls, operations: Iterable[Operation], remarks: Sequence[Op]) -> Self:
+        """Return the history of what a `Pairing` has made, or of some of its operations."""
+        history = cls(remarks, monotonic=False)
+        history.operations = tuple(operations)
+        del history.ops
+        return history
+
+    @cached_property
+    def ops(self) -> tuple[Op, ...]:
+        """All events, in order."""
+        clients = (op for one in self.operations for op in (one.invoke, one.completion) if op)
+        return tuple(sorted([*self._remarks, *clients], key=attrgetter("index")))
 
     def __len__(self) -> int:
         return len(self.operations)
@@ -348,91 +359,126 @@ def encode_op(op: Op) -> bytes:
     )
 
 
-def _numbered(ops: Iterable[Op], monotonic: bool) -> list[Op]:
-    """Give each op its index, and see that neither index nor time runs backwards."""
-    numbered = list(ops)
-    last_index, last_time = -1, -1
-    for position, op in enumerate(numbered):
-        index, time = op.index, op.time
-        if index < 0:
-            numbered[position] = msgspec.structs.replace(op, index=position)
-            index = position
-        if index <= last_index:
-            raise HistoryError(f"index {index} follows index {last_index}", position)
-        last_index = index
-        if time > last_time:
-            last_time = time
-        elif monotonic and 0 <= time < last_time:
-            raise HistoryError(
-                f"op {index}: time runs backwards, from {last_time} to {time} ns", position
+class Pairing:
+    """Pairs events into operations as they come, and holds them to the rules of a history."""
+
+    def __init__(self, *, monotonic: bool = True, clients: Mapping[int, int] | None = None) -> None:
+        """See `History` for the arguments."""
+        self.running: dict[int, Operation] = {}
+        """The open operation of each process."""
+        self.remarks: list[Op] = []
+        """The events that are not a client's."""
+        self.happened: dict[int, Any] = {}
+        """By the index of an invocation: the other value that its completion gave it."""
+        self.overruled: list[Op] = []
+        """The completions that gave it to an invocation with a value of its own."""
+        self.has_ok_with_error = False
+        self.has_overlap = False
+        """Whether two operations were under way at a time."""
+        self.events = 0
+        self.index = self.time = -1
+        """The latest ones."""
+        self._monotonic = monotonic
+        self._clients = clients
+        self._crashed: dict[int, int] = {}
+        """By process: the index of the info that ended it."""
+
+    def add(self, ops: list[Op]) -> list[Operation]:
+        """Take the next events, and number those in `ops` that have no index.
+
+        Return the operations that they begin. One that is still `running` gets its completion
+        later. What happened is what an ok says, so its value stands in the invocation too.
+        Raises `HistoryError`.
+        """
+        begun: list[Operation] = []
+        running, crashed, clients = self.running, self._crashed, self._clients
+        index, time, has_overlap, is_invoke = self.index, self.time, False, OpType.INVOKE
+        for position, op in enumerate(ops, self.events):
+            if op.index < 0:
+                op = ops[position - self.events] = msgspec.structs.replace(op, index=position)
+            if op.index <= index:
+                raise HistoryError(f"index {op.index} follows index {index}", position)
+            index = op.index
+            if op.time > time:
+                time = op.time
+            elif self._monotonic and 0 <= op.time < time:
+                raise HistoryError(
+                    f"op {index}: time runs backwards, from {time} to {op.time} ns", position
+                )
+            process = op.process
+            if type(process) is not int:
+                self.remarks.append(op)
+            elif op.type is is_invoke:
+                if process in running or process in crashed:
+                    raise self._misused(op, process, position)
+                if running:
+                    has_overlap = True
+                running[process] = one = Operation(
+                    op, None, clients.get(process) if clients else None
+                )
+                begun.append(one)
+            elif (ended := running.pop(process, None)) is None:
+                raise HistoryError(
+                    f"op {index}: process {process} completes {op.f} without having invoked it",
+                    position,
+                )
+            else:
+                invoke = ended.invoke
+                if op.f != invoke.f or (op.key != invoke.key and op.key is not None):
+                    raise _mismatched(invoke, op, position)
+                force_setattr(ended, "completion", op)
+                if op.type is not OK:
+                    if op.type is INFO:
+                        crashed[process] = index
+                elif op.error is not None:
+                    self.has_ok_with_error = True
+                if op.f in COMPARED and (op.value != invoke.value or op.value is False):
+                    self._compare(ended, op, position)
+        self.index, self.time, self.events = index, time, self.events + len(ops)
+        self.has_overlap |= has_overlap
+        if index >= FOREVER:
+            raise HistoryError(f"index {index} is too large", self.events - 1)
+        return begun
+
+    def _compare(self, operation: Operation, end: Op, position: int) -> None:
+        invoke = operation.invoke
+        if (happened := as_completed(invoke, end, position)) is not invoke:
+            force_setattr(operation, "invoke", happened)
+            self.happened[invoke.index] = happened.value
+            if end.type is not FAIL and not _fills(invoke.value, happened.value):
+                self.overruled.append(end)
+
+    def _misused(self, op: Op, process: int, position: int) -> HistoryError:
+        """Return the error for an invocation by a process that is busy or gone."""
+        what = f"op {op.index}: process {process} invokes {op.f}"
+        if (other := self.running.get(process)) is not None:
+            return HistoryError(
+                f"{what} while its {other.f} (op {other.call}) is still open", position
             )
-    if last_index >= FOREVER:
-        raise HistoryError(f"index {last_index} is too large", len(numbered) - 1)
-    return numbered
+        return HistoryError(
+            f"{what} after its op {self._crashed[process]} ended in info: a process id must not be "
+            "reused after an unknown outcome",
+            position,
+        )
 
 
-def _paired(ops: Sequence[Op]) -> tuple[list[Operation], Op | None]:
-    """Match the clients' completions with their invocations, in order of invocation.
-
-    What happened is what an ok says, so its value stands in the invocation too. Also returned is
-    the first ok that may only have said what the database answered.
-    """
-    operations: list[Operation | None] = []
-    invocations: list[Op] = []
-    running: dict[int | str, int] = {}
-    crashed: dict[int | str, Op] = {}
-    overruled: list[Op] = []
-    is_invoke, is_info, is_fail = OpType.INVOKE, OpType.INFO, OpType.FAIL
-    for position, op in enumerate(ops):
-        process = op.process
-        if type(process) is not int:
-            continue
-        kind = op.type
-        if kind is is_invoke:
-            if process in running or process in crashed:
-                raise _misused(op, position, invocations, running, crashed)
-            running[process] = len(operations)
-            operations.append(None)
-            invocations.append(op)
-            continue
-        place = running.pop(process, None)
-        where = "op {0.index}: process {0.process}"
-        if place is None:
-            raise HistoryError(
-                f"{where.format(op)} completes {op.f} without having invoked it", position
-            )
-        invoke = invocations[place]
-        if op.f != invoke.f or (op.key is not None and op.key != invoke.key):
-            raise HistoryError(
-                f"{where.format(op)} completes {_named(op)} but had invoked {_named(invoke)} "
-                f"(op {invoke.index})",
-                position,
-            )
-        if kind is is_info:
-            crashed[process] = op
-        # 0 is equal to False, which is another answer.
-        if op.f in COMPARED and (
-            op.value is False or (op.value is not None and op.value != invoke.value)
-        ):
-            happened = as_completed(invoke, op, position)
-            if happened is not invoke:
-                if kind is not is_fail and not fills(invoke.value, happened.value):
-                    overruled.append(op)
-                invoke = happened
-        operations[place] = Operation(invoke, op)
-    paired = [
-        Operation(invoke, None) if operation is None else operation
-        for invoke, operation in zip(invocations, operations, strict=True)
-    ]
-    return paired, _first_answer(overruled, paired) if overruled else None
+def _mismatched(invoke: Op, end: Op, position: int) -> HistoryError:
+    return HistoryError(
+        f"op {end.index}: process {end.process} completes {_named(end)} but had invoked "
+        f"{_named(invoke)} (op {invoke.index})",
+        position,
+    )
 
 
-def as_completed(invoke: Op, end: Op, position: int) -> Op:
-    """Return the invocation as the completion tells it, whose value is another one.
+def as_completed(invoke: Op, end: Op, position: int = 0) -> Op:
+    """Return the invocation as the completion tells it. Raises `HistoryError`.
 
-    That value can be what happened, or what the database answered: `true`, "OK", a revision.
+    Another value can be what happened, or what the database answered: `true`, "OK", a revision.
     """
     asked, told = invoke.value, end.value
+    # 0 is equal to False, which is another answer.
+    if end.f not in COMPARED or told is None or (told == asked and told is not False):
+        return invoke
     if isinstance(told, dict) and told.keys() == {RETURNED}:
         return invoke
     if end.type is OpType.OK and told is False and type(asked) is not bool:
@@ -455,12 +501,12 @@ def without_effect(end: Op, position: int = 0) -> HistoryError:
     )
 
 
-def fills(asked: Any, told: Any) -> bool:
+def _fills(asked: Any, told: Any) -> bool:
     """Whether `told` is what was asked, with values in the place of nulls."""
     if asked is None or asked == told:
         return True
     if isinstance(asked, list) and isinstance(told, list) and len(asked) == len(told):
-        return all(map(fills, asked, told))
+        return all(map(_fills, asked, told))
     return False
 
 
@@ -469,6 +515,8 @@ def _first_answer(overruled: Sequence[Op], paired: Sequence[Operation]) -> Op | 
 
     Then it may be what the database answered each time: a revision, a total, the value before.
     """
+    if not overruled:
+        return None
     first = overruled[0]
     others = sum(ok.f == first.f for ok in overruled)
     alike = sum(one.f == first.f and one.is_ok for one in paired) - others
@@ -498,28 +546,6 @@ def _about_values(history: History, answer: Op, clients: Mapping[int, int] | Non
         "was written",
         as_invoked,
         only_invalid=True,
-    )
-
-
-def _misused(
-    op: Op,
-    position: int,
-    invocations: Sequence[Op],
-    running: dict[int | str, int],
-    crashed: dict[int | str, Op],
-) -> HistoryError:
-    """Return the error for an invocation by a process that is busy or gone."""
-    where = f"op {op.index}: process {op.process}"
-    if op.process in running:
-        other = invocations[running[op.process]]
-        return HistoryError(
-            f"{where} invokes {op.f} while its {other.f} (op {other.index}) is still open",
-            position,
-        )
-    return HistoryError(
-        f"{where} invokes {op.f} after its op {crashed[op.process].index} ended in info: a "
-        "process id must not be reused after an unknown outcome",
-        position,
     )
 
 

@@ -47,6 +47,8 @@ class KeyNames:
     """What the objects of a history are called, by their keys."""
 
     def __init__(self) -> None:
+        self.known: dict[int | str, str] = {}
+        """The names of the plain keys so far."""
         self._keys: dict[str, str] = {}
 
     def name(self, key: Any) -> str:
@@ -54,6 +56,8 @@ class KeyNames:
         name, text = key_text(key), json_text(key)
         if (other := self._keys.setdefault(name, text)) != text:
             raise ValueError(f"the keys {text} and {other} would be treated as the same key")
+        if type(key) in (int, str):
+            self.known[key] = name
         return name
 
 

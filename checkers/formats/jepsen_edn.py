@@ -9,6 +9,7 @@ The first line of an exported run ends with a comment that says how the run was 
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
+from functools import lru_cache
 from typing import Any, Final
 
 import msgspec
@@ -18,6 +19,7 @@ from labrys.checkers.op import Op, OpType
 
 _SYMBOL: Final = re.compile(r"[A-Za-z*!_?<>=$%&+-][\w*!?<>=$%&+.'-]*", re.ASCII)
 """What can be a keyword."""
+_WORDS_MAX: Final = 4_096
 _COMMENT: Final = " ; a run of labrys, with --nil-read absent"
 _COMMENT_AT_END: Final = re.compile(rf"}}{_COMMENT}(?: --level ([\w-]+))?\s*$".encode())
 
@@ -46,11 +48,12 @@ def jepsen_lines(ops: Iterable[Op], *, key: str | None = None) -> Iterator[str]:
     keys: dict[int | str, str | None] = {}
     """By process: what its latest invocation was about; completions need not repeat it."""
     first: tuple[int, bool] | None = None
+    invoke = OpType.INVOKE
     for op in ops:
-        if not op.is_client:
+        if type(op.process) is not int:
             yield _line(op, op.value)
             continue
-        if op.type is OpType.INVOKE:
+        if op.type is invoke:
             keys[op.process] = op.key
         about = keys.get(op.process) if op.key is None else op.key
         if first is None:
@@ -68,33 +71,43 @@ def jepsen_lines(ops: Iterable[Op], *, key: str | None = None) -> Iterator[str]:
 
 def edn_text(value: Any) -> str:
     """Return a JSON value, or one with `Keyword`s in it, as EDN on one line."""
-    if isinstance(value, Keyword):
-        return f":{value}" if _SYMBOL.fullmatch(value) else edn_text(str(value))
+    if type(value) is int:
+        return str(value)
     if value is None:
         return "nil"
-    if isinstance(value, list | tuple):
+    if isinstance(value, str):
+        return _word(value)
+    if isinstance(value, (list, tuple)):
         return f"[{' '.join(map(edn_text, value))}]"
     if isinstance(value, Mapping):
         return f"{{{', '.join(f'{edn_text(k)} {edn_text(v)}' for k, v in value.items())}}}"
     return msgspec.json.encode(value).decode()
 
 
+@lru_cache(maxsize=_WORDS_MAX, typed=True)
+def _word(text: str) -> str:
+    is_keyword = isinstance(text, Keyword) and _SYMBOL.fullmatch(text)
+    return f":{text}" if is_keyword else msgspec.json.encode(str(text)).decode()
+
+
+@lru_cache(maxsize=_WORDS_MAX)
+def _beginning(kind: OpType, f: str) -> str:
+    return f"{{:type :{kind}, :f {_word(Keyword(f))}, :value "
+
+
 def _line(op: Op, value: Any) -> str:
-    fields: dict[Keyword, Any] = {
-        Keyword("type"): Keyword(op.type),
-        Keyword("f"): Keyword(op.f),
-        Keyword("value"): _transaction(value) if op.f == "txn" else value,
-        Keyword("process"): op.process if op.is_client else Keyword(op.process),
-    }
+    process = op.process if type(op.process) is int else _word(Keyword(op.process))
+    value = edn_text(_transaction(value) if op.f == "txn" else value)
+    line = f"{_beginning(op.type, op.f)}{value}, :process {process}"
     if op.time >= 0:
-        fields[Keyword("time")] = op.time
+        line += f", :time {op.time}"
     if op.index >= 0:
-        fields[Keyword("index")] = op.index
+        line += f", :index {op.index}"
     if op.error is not None:
-        fields[Keyword("error")] = _with_code(op.error)
+        line += f", :error {edn_text(_with_code(op.error))}"
     if op.node is not None:
-        fields[Keyword("node")] = op.node
-    return edn_text(fields)
+        line += f", :node {_word(op.node)}"
+    return line + "}"
 
 
 def _transaction(value: Any) -> Any:

@@ -15,6 +15,7 @@ ASKING: Final = frozenset(
     {"read", "get", "dequeue", "pop", "drain", "generate", "acquire", "release", "delete"}
 )
 """Functions that are invoked without a value of their own."""
+_KEYS: Final = (int, str)
 _NOTHING: Final = (None, [None, None])
 """What is asked for under a key: a value, or a version and a value."""
 
@@ -27,13 +28,15 @@ def is_keyed(ops: Iterable[Op]) -> bool | None:
     """
     is_sure = are_pairs = lacks_key = False
     for op in ops:
+        if op.key is not None and op.type is OpType.INVOKE:
+            return False
         if op.value is None or not _is_of_client(op):
             continue
         pair = _pair(op)
         if pair is None and op.type is not OpType.INVOKE:
             lacks_key = True
             continue
-        if pair is None or op.key is not None or type(pair[0]) not in (int, str):
+        if pair is None or op.key is not None or type(pair[0]) not in _KEYS:
             return False
         if op.f == "cas" and not (isinstance(pair[1], list) and len(pair[1]) == 2):
             return False
@@ -47,8 +50,33 @@ def is_keyed(ops: Iterable[Op]) -> bool | None:
 
 def by_value(events: Events) -> Events:
     """Take the keys out of the values. Raises `LineError` where there is none."""
+    if (ops := plainly_split(events.ops, KeyNames())) is not None:
+        return events._replace(ops=ops)
     entries = entries_by_value(zip(events.ops, events.lines, strict=True), IN_MEMORY)
     return events._replace(ops=[op for op, _ in entries])
+
+
+def plainly_split(ops: Iterable[Op], names: KeyNames) -> list[Op] | None:
+    """Return the same much sooner if every event has the key of its operation, and else None."""
+    split, replace, known, invoke = [], msgspec.structs.replace, names.known, OpType.INVOKE
+    begun: dict[int, Any] = {}
+    try:
+        for op in ops:
+            if type(op.process) is int:
+                key, value = pair = op.value
+                if type(pair) is not list or op.key is not None or type(key) not in _KEYS:
+                    return None
+                if op.type is invoke:
+                    begun[op.process] = key
+                elif begun.get(op.process, key) != key:
+                    return None
+                op = replace(op, key=known.get(key) or names.name(key), value=value)
+            elif _is_of_client(op):
+                return None
+            split.append(op)
+    except (TypeError, ValueError):
+        return None
+    return split
 
 
 def entries_by_value(entries: Iterable[Entry], store: Store) -> Iterable[Entry]:

@@ -15,7 +15,13 @@ from labrys.checkers.linearizability.blind import excuses
 from labrys.checkers.linearizability.decide import GaveUp, decide
 from labrys.checkers.linearizability.distinct.outcome import NotApplicable, Violation
 from labrys.checkers.linearizability.evidence import passed_over, what_is_missing
-from labrys.checkers.linearizability.explain import alone, explained, unexplained, writes_behind
+from labrys.checkers.linearizability.explain import (
+    alone,
+    explained,
+    failed_in,
+    unexplained,
+    writes_behind,
+)
 from labrys.checkers.linearizability.headline import numbers_of, of_violation
 from labrys.checkers.linearizability.object_history import Subject, at, subjects
 from labrys.checkers.linearizability.search import Stuck, Survived
@@ -301,6 +307,8 @@ def contradiction(subject: Subject, violation: Violation, budget: Budget) -> Jud
     numbers = numbers_of(subject, violation.ops)
     head = of_violation(subject, violation)
     with_sources = alone(subject, numbers, budget, numbers_of(subject, violation.sources))
+    failed = failed_in(subject, head)
+    with_sources = with_sources and sorted([*with_sources, *failed])
     return Judged(
         Verdict.INVALID,
         Finding(
@@ -310,6 +318,7 @@ def contradiction(subject: Subject, violation: Violation, budget: Budget) -> Jud
                         head.sentence,
                         f"{subject.name()} is not linearizable: these operations contradict each "
                         "other:",
+                        *failed.values(),
                         *(f"  {subject.told(number)}" for number in numbers),
                         *writes_behind(subject, numbers, with_sources),
                     ]

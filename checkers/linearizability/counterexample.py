@@ -21,6 +21,7 @@ from labrys.checkers.linearizability.steps import Steps
 
 _QUEUE_MOVES: Final = 2_000
 """What few operations of a queue need. With many that need not have happened it would take long."""
+_LAST_STEPS: Final = (16, 64, 256)
 _Kept: TypeAlias = list[tuple[int, bool]]
 """Steps in order of call, and whether each certainly happened."""
 
@@ -53,9 +54,25 @@ def minimal_core(subject: Subject, stuck: Stuck, budget: Budget) -> Core:
         start = _latest_start(subject, kept, start, is_wrong)
         if start is not None:
             kept = _within(subject.steps, kept, start)
+        if subject.table is None and not subject.is_queue and len(kept) > _LAST_STEPS[-1]:
+            kept = _with_last_steps(subject, kept, stuck, lambda some: is_wrong(some, start))
     guessed = _guessed(subject, kept, budget) if start is None else None
     kept = guessed or _reduced(subject, kept, lambda some: is_wrong(some, start))
     return Core([n for n, certain in kept if certain], start)
+
+
+def _with_last_steps(
+    subject: Subject, kept: _Kept, stuck: Stuck, is_wrong: Callable[[_Kept], bool]
+) -> _Kept:
+    """Forget the early steps of a long history at once, if the last ones are wrong without them.
+
+    While early reads are kept, every optional update is tried in every state that they saw.
+    """
+    for length in (0, *_LAST_STEPS):
+        early = {number for number, _ in kept[: len(kept) - length]} - {stuck.step}
+        if is_wrong(weaker := _weakened(subject, kept, early)):
+            return weaker
+    return kept
 
 
 def _reduced(subject: Subject, kept: _Kept, is_wrong: Callable[[_Kept], bool]) -> _Kept:

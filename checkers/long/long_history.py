@@ -15,8 +15,8 @@ import msgspec
 from labrys.checkers.formats.event_lines import EventFile, decode_lines
 from labrys.checkers.formats.json_events import decode_event
 from labrys.checkers.formats.packed import stored_path, text_size
-from labrys.checkers.formats.streaming.spool import Spool, scratch_file
-from labrys.checkers.history import History, HistoryError, Phases
+from labrys.checkers.formats.streaming.spool import Spool, in_batches, scratch_file
+from labrys.checkers.history import History, HistoryError, Operation, Pairing, Phases
 from labrys.checkers.long import search
 from labrys.checkers.long.events import Events
 from labrys.checkers.long.line_count import count_of
@@ -30,6 +30,7 @@ LONG_BYTES: Final = 64_000_000
 """A history is long if its events would take about so much memory: those of 100,000 operations on
 registers, or of 30,000 transactions."""
 _PORTION_BYTES: Final = 20_000_000
+_BATCH: Final = 1_000
 
 
 def is_long(path: Path) -> bool:
@@ -147,10 +148,13 @@ class LongHistory(Events):
         if has_calls:
             ops, size = with_calls(ops, self.path), size + _bytes_of_calls(self.path)
         count = max(1, math.ceil(share * size / _PORTION_BYTES))
-        events_max = self.events * LONG_BYTES / max(1, size)
+        operations_max = self.events / 2 * LONG_BYTES / max(1, size)
         with scratch_file(self.path.parent) as file:
-            spool: Spool[Op] = Spool(file, list[Op], compresses=True)
-            yield Portions(ops, count, events_max, spool)
+            spool: Spool[Operation] = Spool(file, list[Operation], compresses=True)
+            portions, pairing = Portions(count, operations_max, spool), Pairing(monotonic=False)
+            for batch in in_batches(ops, _BATCH):
+                portions.add(pairing.add(batch))
+            yield portions.ended(pairing.remarks)
 
     def _one_by_one(self, lines: bytes, number: int) -> list[Op]:
         """Return the events of a text; its first line has this `number`."""

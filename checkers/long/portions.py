@@ -2,106 +2,95 @@
 
 import gc
 import zlib
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
-from pathlib import Path
-from typing import Final
+from operator import attrgetter
+from typing import Final, Self
 
 from labrys.checkers.eventual.final_reads import ANNOUNCEMENT
-from labrys.checkers.formats.streaming.spool import Place, Spool, in_batches, scratch_file
-from labrys.checkers.history import PHASE, History
+from labrys.checkers.formats.streaming.spool import Place, Spool
+from labrys.checkers.history import PHASE, History, Operation
 from labrys.checkers.long.register import Unfit
-from labrys.checkers.op import Op, OpType
+from labrys.checkers.op import Op
 
-_BUFFERED_EVENTS: Final = 20_000
+_BUFFERED_OPERATIONS: Final = 10_000
 _FEW_OBJECTS: Final = 10_000
 _CLEAN_PORTIONS: Final = 8
 """If a checker leaves only a few objects in cycles, they are collected after this many portions."""
-_DEALT_KEYS: Final = 10_000
-"""So many keys are dealt out in turn, so that few long ones do not meet; the others by a hash."""
+_DEALT_KEYS: Final = 100_000
+"""This many keys are dealt out in turn, so that few long ones do not meet; the others by a hash."""
 
 
-def portions(
-    ops: Iterable[Op],
-    count: int,
-    *,
-    events_max: float,
-    clients: Mapping[int, int] | None = None,
-    folder: Path | None = None,
-) -> Iterator[History]:
-    """Yield up to `count` histories, of events that have their indices.
-
-    They wait in a file, which is compressed in a run's `folder`. Raises Unfit before the first one
-    if any has more than `events_max`, and HistoryError.
-    """
-    with scratch_file(folder) as file:
-        spool: Spool[Op] = Spool(file, list[Op], compresses=folder is not None)
-        yield from Portions(ops, count, events_max, spool, clients)
+class LongKey(Unfit):
+    """One portion would not fit into memory."""
 
 
 class Portions:
-    """The same, for any number of checkers. The events are read only once."""
+    """Histories that wait in a spool, each with all operations of some keys."""
 
-    def __init__(
-        self,
-        ops: Iterable[Op],
-        count: int,
-        events_max: float,
-        spool: Spool[Op],
-        clients: Mapping[int, int] | None = None,
-    ) -> None:
-        self._places = _divided(ops, count, events_max, spool)
+    def __init__(self, count: int, operations_max: float, spool: Spool[Operation]) -> None:
+        self._operations_max = operations_max
         self._spool = spool
-        self._clients = clients
+        self._buffers: list[list[Operation]] = [[] for _ in range(count)]
+        self._places: list[list[Place]] = [[] for _ in range(count)]
+        self._sizes = [0] * count
+        self._buffered = 0
+        self._dealt = _Dealt(self._buffers)
+        self._remarks: list[Op] = []
+
+    def add(self, operations: Sequence[Operation]) -> None:
+        """Take what a `Pairing` has made of the next events. Raises LongKey and Unfit."""
+        dealt = self._dealt
+        for operation in operations:
+            dealt[operation.invoke.key].append(operation)
+        self._buffered += len(operations)
+        if self._buffered >= _BUFFERED_OPERATIONS:
+            self._write()
+
+    def ended(self, remarks: Iterable[Op]) -> Self:
+        """Take the events that are no client's, which every portion has. Raises as `add` does."""
+        self._write()
+        for op in remarks:  # Of a fault, a checker needs only its place among the operations.
+            is_mark = op.f == PHASE or op.value == ANNOUNCEMENT
+            self._remarks.append(
+                op if is_mark else Op(op.type, op.process, op.f, op.index, op.time)
+            )
+        return self
+
+    def _write(self) -> None:
+        """Move the operations that have ended to the spool."""
+        for number, buffer in enumerate(self._buffers):
+            if ended := [one for one in buffer if one.completion is not None]:
+                self._places[number].append(self._spool.put(ended))
+                self._sizes[number] += len(ended)
+                is_all = len(ended) == len(buffer)
+                buffer[:] = [] if is_all else [one for one in buffer if one.completion is None]
+        self._buffered = 0
+        if max(self._sizes) > self._operations_max:
+            raise LongKey("one key has most of the operations")
 
     def __len__(self) -> int:
         return len(self._places)
 
     def __iter__(self) -> Iterator[History]:
         due = 0
-        for number, places in enumerate(self._places):
-            events = chain.from_iterable(map(self._spool.get, places))
-            history = History(events, monotonic=False, clients=self._clients)
-            if history.operations:
-                yield history
-            del history
+        for number, (places, rest) in enumerate(zip(self._places, self._buffers, strict=True)):
+            operations = [*chain.from_iterable(map(self._spool.get, places)), *rest]
+            if operations:
+                operations.sort(key=attrgetter("invoke.index"))
+                yield History.paired(operations, self._remarks)
+            del operations
             if number >= due:  # The collector is off during a check.
                 due = number + (1 if gc.collect() > _FEW_OBJECTS else _CLEAN_PORTIONS)
 
 
-def _divided(
-    ops: Iterable[Op], count: int, events_max: float, spool: Spool[Op]
-) -> list[list[Place]]:
-    """Write the events to a spool, and return where those of each portion are."""
-    places: list[list[Place]] = [[] for _ in range(count)]
-    sizes = [0] * count
-    dealt: dict[str | None, int] = {}
-    open_: dict[int | str, int] = {}
-    for batch in in_batches(ops, _BUFFERED_EVENTS):
-        buffers: list[list[Op]] = [[] for _ in range(count)]
-        remarks = 0
-        for op in batch:
-            if not isinstance(op.process, int):
-                # Of a fault, a checker needs only its place among the operations.
-                is_mark = op.f == PHASE or op.value == ANNOUNCEMENT
-                shared = op if is_mark else Op(op.type, op.process, op.f, op.index, time=op.time)
-                remarks += 1
-                for buffer in buffers:
-                    buffer.append(shared)
-            elif op.type is OpType.INVOKE:
-                number = dealt.get(op.key)
-                if number is None and len(dealt) < _DEALT_KEYS:
-                    number = dealt[op.key] = len(dealt) % count
-                elif number is None:
-                    number = zlib.crc32((op.key or "").encode()) % count
-                open_[op.process] = number
-                buffers[number].append(op)
-            else:
-                buffers[open_.pop(op.process, 0)].append(op)
-        for number, buffer in enumerate(buffers):
-            if buffer:
-                places[number].append(spool.put(buffer))
-                sizes[number] += len(buffer) - remarks
-        if max(sizes) > events_max:
-            raise Unfit("one key has most of the operations")
-    return places
+class _Dealt(dict[str | None, list[Operation]]):
+    """The buffer of each key."""
+
+    def __init__(self, buffers: Sequence[list[Operation]]) -> None:
+        self._buffers = buffers
+
+    def __missing__(self, key: str | None) -> list[Operation]:
+        if len(self) < _DEALT_KEYS:
+            return self.setdefault(key, self._buffers[len(self) % len(self._buffers)])
+        return self._buffers[zlib.crc32((key or "").encode()) % len(self._buffers)]

@@ -1,7 +1,8 @@
 """Sets, counters and lists that are read as a whole."""
 
-from collections.abc import Callable, Hashable, Iterable, Sequence
-from typing import Any, ClassVar
+from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Sequence
+from operator import attrgetter
+from typing import Any, ClassVar, Final
 
 from labrys.checkers.history import Operation
 from labrys.checkers.linearizability.distinct import counter, whole_reads
@@ -17,6 +18,26 @@ from labrys.checkers.models.model import (
     wanted,
 )
 from labrys.checkers.text import json_text
+
+_FUNCTION: Final = attrgetter("invoke.f")
+
+
+def _unusual(
+    operations: Iterable[Operation], functions: Container[str], result: type
+) -> Iterator[Operation]:
+    """Leave out what certainly fits: changes by an integer, and reads of this type of result."""
+    for operation in operations:
+        invoke, end = operation.invoke, operation.completion
+        if invoke.f == "read":
+            if end is None or type(end.value) is not result:
+                yield operation
+        elif (
+            invoke.f not in functions
+            or type(invoke.value) is not int
+            or not end
+            or end.value is False
+        ):
+            yield operation
 
 
 class SetModel(Model):
@@ -46,9 +67,9 @@ class SetModel(Model):
         self._start = initial or []
 
     def distinct(self, operations: Sequence[Operation]) -> Outcome:
-        if any(operation.invoke.f in ("remove", "contains") for operation in operations):
+        if not {"remove", "contains"}.isdisjoint(map(_FUNCTION, operations)):
             return NotApplicable("the set does not only grow")
-        self.assert_fit(operations)
+        self.assert_fit(_unusual(operations, self.functions, list))
         return whole_reads.check_set(operations, self._start)
 
     def action(self, operation: Operation) -> Action | None:
@@ -143,7 +164,7 @@ class Counter(Model):
     def distinct(self, operations: Sequence[Operation]) -> Outcome:
         if self._low is not None or self._high is not None:
             return NotApplicable("the counter has bounds")
-        self.assert_fit(operations)
+        self.assert_fit(_unusual(operations, self.functions, int))
         return counter.check(operations, self._start)
 
     def action(self, operation: Operation) -> Action | None:
@@ -193,7 +214,7 @@ class AppendList(Model):
         self._start = initial or []
 
     def distinct(self, operations: Sequence[Operation]) -> Outcome:
-        self.assert_fit(operations)
+        self.assert_fit(_unusual(operations, self.functions, list))
         return whole_reads.check_list(operations, self._start)
 
     def action(self, operation: Operation) -> Action | None:

@@ -1,10 +1,11 @@
 """Registers: one value that is read, written, compared-and-set, or appended to."""
 
+from bisect import bisect_left
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import Any, ClassVar
 
 from labrys.checkers.history import Operation
-from labrys.checkers.linearizability.distinct import register
+from labrys.checkers.linearizability.distinct import register, strings
 from labrys.checkers.linearizability.distinct.outcome import NotApplicable, Outcome
 from labrys.checkers.models.effect import assert_had_effect, has_compared
 from labrys.checkers.models.model import (
@@ -146,6 +147,13 @@ class Kv(CasRegister):
             raise wanted(operation, "a string", operation.invoke.value)
         return super().action(operation)
 
+    def distinct(self, operations: Sequence[Operation]) -> Outcome:
+        if all(operation.invoke.f != "append" for operation in operations):
+            return super().distinct(operations)
+        return strings.check(
+            operations, self._start, self.functions, nil_any=self._nil_says_nothing
+        )
+
     def step(self, state: Hashable, action: Action) -> Hashable | Illegal:
         if action.f != "append":
             return super().step(state, action)
@@ -168,12 +176,14 @@ class Kv(CasRegister):
         # A state can become what a read returned, or a cas did not find, only if it is a prefix.
         observed = {str(action.result) for action in certain if action.f == "read"}
         observed |= {str(action.arg) for action in certain if action.f == "failed-cas"}
+        in_order = sorted(observed)
 
         def is_unseen(state: Any) -> bool:
             if state in observed:
                 return False
             prefix = '"' if state == ABSENT else str(state)[:-1]
-            return not any(text.startswith(prefix) for text in observed)
+            place = bisect_left(in_order, prefix)  # texts with one prefix stand together
+            return place == len(in_order) or not in_order[place].startswith(prefix)
 
         return is_unseen
 

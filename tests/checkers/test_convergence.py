@@ -3,12 +3,12 @@
 from typing import Any
 
 import pytest
+from tests.any_size import as_long
 from tests.checkers.written import judged
 
 from labrys.checkers.catalogue import checker_for
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FINAL, HEAL, PHASE, History
-from labrys.checkers.long.portions import portions
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.verdict import Verdict
 
@@ -123,10 +123,10 @@ def test_a_node_that_was_not_read_is_mentioned() -> None:
 
 
 @pytest.mark.parametrize(("place", "verdict"), [(2, INVALID), (4, Verdict.VALID)])
-def test_only_a_fault_between_two_swaps_excuses_them_at_any_size(place, verdict):
+def test_only_a_fault_between_two_swaps_excuses_them_at_any_size(tmp_path, place, verdict):
     ops = history("register", "1+1 1+1>2 1+1>3 1=3")
     ops.insert(place, Op(OpType.INFO, NEMESIS, "kill"))
     whole, checker = History(ops), checker_for("register", level="eventual")
     assert checker.check(whole, Evidence()).verdict is verdict
-    in_portions = portions(whole.ops, 2, events_max=100)
+    in_portions = as_long(whole, tmp_path).portions()
     assert checker.check_portions(in_portions, Evidence()).verdict is verdict

@@ -184,7 +184,7 @@ class Plans:
         """Return the fields of a record by their paths, and the plan for them."""
         kinds = tuple(map(type, record.values()))
         if dict in kinds or type(record.get("Kind")) is bool:
-            record = self._flat(_from_porcupine(record))
+            record = self._flat(_from_serde(_from_porcupine(record)))
             kinds = tuple(map(type, record.values()))
         shape = self._shapes.get((tuple(record), kinds))
         if shape is None:
@@ -275,6 +275,16 @@ def _kind(path: str, value: Any, layout: Layout) -> Meaning:
     if word in dict(layout.ops) or not is_known or (type(value) is bool and path != "type"):
         return Meaning("f", RARE + (path == "type"))
     return Meaning("type", RARE)
+
+
+def _from_serde(record: dict[str, Any]) -> dict[str, Any]:
+    """Make a field of the tag in a request such as `{"Put": {"key": "a"}}`, an enum of Rust."""
+    for name, value in record.items():
+        if type(value) is dict and len(value) == 1:
+            ((tag, inner),) = value.items()
+            if type(inner) is dict and names.is_function(tag) and side_of(name, {}) == "input":
+                return record | {name: {"f": tag, **inner}}
+    return record
 
 
 def _from_porcupine(record: dict[str, Any]) -> dict[str, Any]:

@@ -45,6 +45,6 @@ def nanoseconds(time: Any, unit_ns: int) -> int:
 
 def is_never(ret: Any, call_ns: int) -> bool:
     """Whether this is what recorders write for the return of an operation that had none."""
-    if type(ret) in (int, float):
+    if type(ret) is int or type(ret) is float:
         return bool(ret >= _FOREVER or (ret in (0, -1) and ret < call_ns))
     return ret is None or (type(ret) is str and (not ret or ret.lower().startswith(_NEVER_TEXTS)))

@@ -40,7 +40,7 @@ def read_in_pieces(file: EventFile, store: Store) -> Read:
     seen: list[Events] = []
 
     def entries() -> Iterator[Entry]:
-        for events in _of_edn(file) if is_edn else _of_records(file):
+        for events in of_edn(file) if is_edn else _of_records(file):
             about = events._replace(ops=[], lines=())
             seen[:] = [_together(seen[0], about) if seen else about]
             yield from zip(events.ops, events.lines, strict=True)
@@ -67,7 +67,7 @@ def _together(before: Events, now: Events) -> Events:
     )
 
 
-def _of_edn(file: EventFile) -> Iterator[Events]:
+def of_edn(file: EventFile) -> Iterator[Events]:
     for events in read_pieces(_texts(file)):
         assert_ok_without_error(events, are_remarks=True)
         yield events

@@ -31,9 +31,9 @@ from labrys.checkers.formats.streaming.spool import (
     scratch_file,
 )
 from labrys.checkers.formats.streaming.store import Entry, Store
-from labrys.checkers.formats.streaming.validation import Conduct
+from labrys.checkers.formats.streaming.validation import assert_normal, paired
 from labrys.checkers.formats.text_file import LineError
-from labrys.checkers.history import ORDER, UNTIMED
+from labrys.checkers.history import ORDER, UNTIMED, Pairing
 from labrys.checkers.long.register import Unfit
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
@@ -73,13 +73,13 @@ def normalised(events: EventFile) -> Iterator[Normal]:
 
 
 def _is_normal(events: EventFile) -> bool:
-    conduct = Conduct()
+    pairing = Pairing()
     try:
-        if events.keyed is None and is_keyed(events.plain()) is not False:
+        if events.keyed or (events.keyed is None and is_keyed(events.plain()) is not False):
             return False
         for batch in events.plain_batches():
-            conduct.see(batch)
-            conduct.assert_normal()
+            paired(pairing, batch)
+            assert_normal(pairing)
     except Unfit:
         return False
     return True
@@ -103,10 +103,10 @@ def _rewritten(events: EventFile, store: Store, file: IO[bytes]) -> Normal:
         entries = store.keep((with_number(op, numbers), line) for op, line in entries)
         readings["clients"] = numbers
     try:
-        order, conduct = Order(entries), _conduct_of(entries, monotonic=True)
+        order, pairing = Order(entries), _pairing_of(entries, monotonic=True)
     except Unfit:
         order = reordered(entries, store)
-        conduct = _conduct_of(order.entries, monotonic=False)
+        pairing = _pairing_of(order.entries, monotonic=False)
     if order.name == UNTIMED:
         raise Unfit("it has no invocations")
     if order.name:
@@ -115,20 +115,21 @@ def _rewritten(events: EventFile, store: Store, file: IO[bytes]) -> Normal:
         doubts[Verdict.INVALID] = doubt.reason
         if not doubt.only_invalid:
             doubts[Verdict.VALID] = doubt.reason
-    if conduct.is_overruled:
+    if pairing.overruled:
         doubts[Verdict.INVALID] = (
             "some operations ended ok with a value that differs from their invocation"
         )
     encode = msgspec.json.Encoder().encode_lines
-    for batch in in_batches(_as_happened(order.entries, conduct.happened), _BATCH):
+    for batch in in_batches(_as_happened(order.entries, pairing.happened), _BATCH):
         append(file, encode(batch))
     return Normal(EventFile(path_of(file), keyed=False), readings, order.clients, doubts)
 
 
-def _conduct_of(entries: Iterable[Entry], *, monotonic: bool) -> Conduct:
-    conduct = Conduct(monotonic=monotonic)
-    conduct.see(_ops(entries))
-    return conduct
+def _pairing_of(entries: Iterable[Entry], *, monotonic: bool) -> Pairing:
+    pairing = Pairing(monotonic=monotonic)
+    for batch in in_batches(_ops(entries), _BATCH):
+        paired(pairing, batch)
+    return pairing
 
 
 def _as_happened(entries: Iterable[Entry], happened: Mapping[int, Any]) -> Iterator[Op]:

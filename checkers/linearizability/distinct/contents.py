@@ -235,7 +235,7 @@ def _out_of_nowhere(contents: Contents) -> Violation | None:
             found = answered(take, contents.name(slot))
             return Violation(
                 unwritten("inserted", found, failed),
-                (take.call,),
+                (failed.call, take.call) if failed else (take.call,),
                 moment=(failed or take).ret,
                 kind=unwritten_kind(failed),
             )

@@ -3,9 +3,10 @@
 import heapq
 from bisect import bisect_right
 from collections.abc import Sequence
+from operator import itemgetter
 from typing import Any, Final, TypeAlias
 
-from labrys.checkers.history import FOREVER, Operation
+from labrys.checkers.history import FAIL, FOREVER, OK, Operation
 from labrys.checkers.linearizability.distinct.outcome import (
     Linearizable,
     NotApplicable,
@@ -31,21 +32,23 @@ def check(operations: Sequence[Operation], initial: int = 0) -> Outcome:
     events: list[tuple[int, int, bool]] = []
     kept: list[_Kept] = []
     for operation in operations:
-        if operation.is_fail:
-            continue
-        is_read = operation.invoke.f == "read"
-        ret = operation.ret
-        if is_read and ret is None:
-            continue
-        value = operation.value if is_read else operation.invoke.value
-        if not is_read and (operation.invoke.f not in _ADDS or value not in (None, 1)):
+        invoke, end = operation.invoke, operation.completion
+        if end is not None and end.type is not OK:
+            if end.type is FAIL:
+                continue
+            end = None
+        if is_read := invoke.f == "read":
+            if end is None:
+                continue
+            value = end.value
+        elif (value := invoke.value) not in (None, 1) or invoke.f not in _ADDS:
             return NotApplicable("the counter changes by more than one at a time")
         number = len(kept)
-        kept.append((is_read, value, operation.invoke.index, FOREVER if ret is None else ret))
-        events.append((operation.invoke.index, number, True))
-        if ret is not None:
-            events.append((ret, number, False))
-    events.sort()
+        kept.append((is_read, value, invoke.index, FOREVER if end is None else end.index))
+        events.append((invoke.index, number, True))
+        if end is not None:
+            events.append((end.index, number, False))
+    events.sort(key=itemgetter(0))
     count = initial
     crashed = 0
     open_adds: list[tuple[int, int]] = []

@@ -14,7 +14,7 @@ may simply never have happened. O(n log n).
 from bisect import bisect_left
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, Self
 
 from labrys.checkers import kinds
 from labrys.checkers.history import FOREVER, Operation
@@ -27,19 +27,19 @@ from labrys.checkers.linearizability.distinct.outcome import (
 from labrys.checkers.op import OpType
 from labrys.checkers.text import as_key, json_text, told
 
-_NEVER: Final = -2
+NEVER: Final = -2
 """The call of a writer that is not there."""
 _INITIAL: Final = -1
 _FUNCTIONS: Final = {"read": "read", "write": "write", "cas": "cas"}
 _KNOWN: Final = frozenset({"read", "write", "delete"})
 
 
-class _Clusters(NamedTuple):
+class Clusters(NamedTuple):
     """The operations of each value, by a number for the value."""
 
     slots: dict[Any, int]
     call: list[int]
-    """Of the writer; `_NEVER` without one."""
+    """Of the writer; `NEVER` without one."""
     ret: list[int]
     expects: list[int]
     """The value that the writer, a cas, expects; -1 for a write."""
@@ -47,6 +47,22 @@ class _Clusters(NamedTuple):
     """The last call of a read, -1 without any."""
     first_read: list[int]
     """The first return of a read."""
+
+    @classmethod
+    def of(cls, initial: Any) -> Self:
+        """Return the clusters of a register before any operation."""
+        return cls({initial: 0}, [_INITIAL], [_INITIAL], [-1], [-1], [FOREVER])
+
+    def new(self, value: Any) -> int:
+        """Add a value that has no operations yet, and return its number."""
+        slots, call, ret, expects, last_read, first_read = self
+        slot = slots[value] = len(call)
+        call.append(NEVER)
+        ret.append(FOREVER)
+        expects.append(-1)
+        last_read.append(-1)
+        first_read.append(FOREVER)
+        return slot
 
 
 def check(
@@ -61,12 +77,17 @@ def check(
     `functions` says which `f` means which of those. With `nil_any`, a read of null says nothing.
     What is no operation of a register is `NotApplicable`: somebody else has to say what is wrong.
     """
-    clusters = _Clusters({as_key(initial): 0}, [_INITIAL], [_INITIAL], [-1], [-1], [FOREVER])
+    clusters = Clusters.of(as_key(initial))
     consumer: dict[int, int] = {}
     """By value: the value that the cas which expects it leaves."""
     failure = _collect(operations, initial, clusters, consumer, functions, nil_any)
-    if failure is not None:
-        return failure
+    return in_zones(operations, clusters, consumer) if failure is None else failure
+
+
+def in_zones(
+    operations: Sequence[Operation], clusters: Clusters, consumer: dict[int, int]
+) -> Linearizable | Violation:
+    """Judge the clusters of these operations. `consumer` says which is glued behind which."""
     _, call, ret, expects, last_read, first_read = clusters
     # What somebody saw must have been there, and so must what that came from.
     crashed_cas = [s for s in range(len(call)) if ret[s] == FOREVER and expects[s] >= 0]
@@ -86,7 +107,7 @@ def check(
     backward: list[tuple[int, int, int]] = []
     reached = 0
     for root in range(len(call)):
-        if expects[root] >= 0 or call[root] == _NEVER:
+        if expects[root] >= 0 or call[root] == NEVER:
             continue
         if ret[root] == FOREVER and last_read[root] < 0 and root not in consumer:
             continue
@@ -133,7 +154,7 @@ def check(
 def _collect(
     operations: Sequence[Operation],
     initial: Any,
-    clusters: _Clusters,
+    clusters: Clusters,
     consumer: dict[int, int],
     functions: Mapping[str, str],
     nil_any: bool,
@@ -172,7 +193,7 @@ def _collect(
                 expected_value = as_key(expected_value)
             expected = known(expected_value, -1)
             if expected < 0:
-                expected = _new(clusters, expected_value)
+                expected = clusters.new(expected_value)
         elif f == "delete":
             if completion is not None and completion.value is False:
                 return NotApplicable(f"op {invoke.index} ended ok with false")
@@ -181,14 +202,14 @@ def _collect(
             value = as_key(value)
         slot = known(value, -1)
         if slot < 0:
-            slot = _new(clusters, value)
+            slot = clusters.new(value)
         if f == "read" or slot == expected:
             if returned != FOREVER:  # a cas that changes nothing only looks
                 last_read[slot] = invoke.index
                 if returned < first_read[slot]:
                     first_read[slot] = returned
             continue
-        if call[slot] != _NEVER:
+        if call[slot] != NEVER:
             return NotApplicable(f"{told(value)} is written twice")
         call[slot] = invoke.index
         ret[slot] = returned
@@ -200,7 +221,7 @@ def _collect(
                     twice = _twice(clusters, expected, other, slot)
                     return _or_not_applicable(operations, initial, functions, twice)
     for value, slot in slots.items():
-        if call[slot] == _NEVER and (
+        if call[slot] == NEVER and (
             last_read[slot] >= 0 or (slot in consumer and ret[consumer[slot]] != FOREVER)
         ):
             at = last_read[slot] if last_read[slot] >= 0 else call[consumer[slot]]
@@ -243,24 +264,14 @@ def _or_not_applicable(
     return violation
 
 
-def _new(clusters: _Clusters, value: Any) -> int:
-    slot = clusters.slots[value] = len(clusters.call)
-    clusters.call.append(_NEVER)
-    clusters.ret.append(FOREVER)
-    clusters.expects.append(-1)
-    clusters.last_read.append(-1)
-    clusters.first_read.append(FOREVER)
-    return slot
-
-
 # From here on there is a violation to be told: what costs time is allowed.
 
 
-def _value(clusters: _Clusters, slot: int) -> str:
+def _value(clusters: Clusters, slot: int) -> str:
     return told(next(value for value, known in clusters.slots.items() if known == slot))
 
 
-def _twice(clusters: _Clusters, before: int, one: int, other: int) -> Violation:
+def _twice(clusters: Clusters, before: int, one: int, other: int) -> Violation:
     first, second = sorted((clusters.call[one], clusters.call[other]))
     return Violation(
         f"op {first} and op {second} both replaced {_value(clusters, before)}, "
@@ -272,7 +283,7 @@ def _twice(clusters: _Clusters, before: int, one: int, other: int) -> Violation:
 
 def _against_time(
     operations: Sequence[Operation],
-    clusters: _Clusters,
+    clusters: Clusters,
     slot: int,
     latest: int,
 ) -> Violation:
@@ -287,18 +298,18 @@ def _against_time(
     )
 
 
-def _unreached(clusters: _Clusters, consumer: dict[int, int]) -> Violation:
+def _unreached(clusters: Clusters, consumer: dict[int, int]) -> Violation:
     """Follow a cas backwards until it comes round, or to a value that was never there."""
     reached = set()
     for root in range(len(clusters.call)):
         slot: int | None = root
-        if clusters.expects[root] < 0 and clusters.call[root] != _NEVER:
+        if clusters.expects[root] < 0 and clusters.call[root] != NEVER:
             while slot is not None:
                 reached.add(slot)
                 slot = consumer.get(slot)
     slot = next(after for before, after in consumer.items() if after not in reached)
     path: list[int] = []
-    while slot not in path and clusters.call[slot] != _NEVER and clusters.expects[slot] >= 0:
+    while slot not in path and clusters.call[slot] != NEVER and clusters.expects[slot] >= 0:
         path.append(slot)
         slot = clusters.expects[slot]
     ops = tuple(sorted(clusters.call[one] for one in path))
@@ -319,7 +330,7 @@ def _unreached(clusters: _Clusters, consumer: dict[int, int]) -> Violation:
 
 def _overlap(
     operations: Sequence[Operation],
-    clusters: _Clusters,
+    clusters: Clusters,
     consumer: dict[int, int],
     one: int,
     other: int,

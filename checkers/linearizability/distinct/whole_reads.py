@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 
 from labrys.checkers import kinds
-from labrys.checkers.history import FOREVER, Operation
+from labrys.checkers.history import FAIL, FOREVER, OK, Operation
 from labrys.checkers.linearizability.distinct.outcome import (
     Linearizable,
     NotApplicable,
@@ -52,19 +52,21 @@ class _Growth:
     def collect(self, operations: Sequence[Operation]) -> None:
         self._operations = operations
         for operation in operations:
-            if operation.is_fail:
-                continue
-            ret = operation.ret
-            if operation.invoke.f != "read":
-                element = as_key(operation.invoke.value)
+            invoke, end = operation.invoke, operation.completion
+            if end is not None and end.type is not OK:
+                if end.type is FAIL:
+                    continue
+                end = None
+            if invoke.f != "read":
+                element = invoke.value if type(invoke.value) is int else as_key(invoke.value)
                 if element in self.calls:
                     self.repeated = element
-                self.calls[element] = operation.invoke.index
-                self.returns[element] = FOREVER if ret is None else ret
-            elif ret is not None:
-                whole = operation.value or []
-                self.reads.append((len(whole), operation.invoke.index, ret, whole))
-        self.reads.sort(key=lambda read: read[:2])
+                self.calls[element] = invoke.index
+                self.returns[element] = FOREVER if end is None else end.index
+            elif end is not None:
+                whole = end.value or []
+                self.reads.append((len(whole), invoke.index, end.index, whole))
+        self.reads.sort()  # no two have the same call
 
     def unread(self, read: set[Any], latest: int, last: int) -> Violation | None:
         """Return the violation of an element that was in before something that op `last` saw."""
@@ -155,7 +157,8 @@ class _Growth:
         found = self.answer(call, _name(element))
         read = invoked_at(self._operations, call)
         failed = failed_before(failed_writes(self._operations), element, read)
-        return Violation(unwritten(done, found, failed), (call,), kind=unwritten_kind(failed))
+        ops = (failed.call, call) if failed else (call,)
+        return Violation(unwritten(done, found, failed), ops, kind=unwritten_kind(failed))
 
     def duplicate(self, element: Any) -> Violation:
         """Return the violation of the first read that has an element more than once."""
@@ -287,8 +290,9 @@ def _set(growth: _Growth, initial: Sequence[Any]) -> Outcome:
     calls, returns = growth.calls, growth.returns
     begins = latest
     is_first = True
+    are_integers = _are_integers([read for *_, read in growth.reads])
     for size, call, ret, read in growth.reads:
-        now = set(read) if set(map(type, read)) <= {int} else {as_key(e) for e in read}
+        now = set(read) if are_integers else {as_key(e) for e in read}
         if len(now) < size:
             return growth.duplicate(Counter(map(as_key, read)).most_common(1)[0][0])
         if now != before or is_first:
@@ -326,6 +330,14 @@ def _set(growth: _Growth, initial: Sequence[Any]) -> Outcome:
         latest = max(latest, call)
     last = max(before_call, 0)
     return growth.unread(before, latest, last) or Linearizable()
+
+
+def _are_integers(reads: list[list[Any]]) -> bool:
+    try:
+        msgspec.convert(reads, list[list[int]])
+    except msgspec.ValidationError:
+        return False
+    return True
 
 
 def _name(element: Any) -> str:

@@ -12,8 +12,8 @@ from labrys.checkers import kinds
 from labrys.checkers.budget import Budget, BudgetSpent, Overdue
 from labrys.checkers.checker import DataChecker, Evidence, run_checker
 from labrys.checkers.formats.event_lines import EventFile
-from labrys.checkers.formats.streaming.validation import Conduct
-from labrys.checkers.history import PHASE, History, HistoryError
+from labrys.checkers.formats.streaming.validation import assert_normal, paired
+from labrys.checkers.history import PHASE, History, HistoryError, Pairing
 from labrys.checkers.linearizability.checker import Linearizable, contradiction
 from labrys.checkers.linearizability.distinct.outcome import Violation
 from labrys.checkers.linearizability.object_history import Reading, Subject
@@ -150,12 +150,12 @@ class Growing(msgspec.Struct, frozen=True):
     checker: DataChecker
 
     def judge(self, events: EventFile, evidence: Evidence) -> CheckResult:
-        stream, conduct, pieces = stream_of(self.checker), Conduct(), InPieces(self.checker)
+        stream, pairing, pieces = stream_of(self.checker), Pairing(), InPieces(self.checker)
         violation: _Violation | None = None
         first_told: tuple[float, str | None] | None = None
 
         def explained(violation: _Violation) -> CheckResult:
-            return pieces.explained(violation, stream, events, evidence, conduct.events)
+            return pieces.explained(violation, stream, events, evidence, pairing.events)
 
         def more() -> bool:
             nonlocal first_told
@@ -168,12 +168,12 @@ class Growing(msgspec.Struct, frozen=True):
                 return events.more()
             since, kind = first_told
             is_long_ago = time.monotonic() - since > _LATE_S and kind not in _NEED_A_WRITE
-            return _may_be_excused(violation, conduct) and not is_long_ago and events.more()
+            return _may_be_excused(violation, pairing) and not is_long_ago and events.more()
 
         file = events.growing(more)
         for batch in file.plain_batches():
-            conduct.see(batch)
-            conduct.assert_normal()
+            paired(pairing, batch)
+            assert_normal(pairing)
             violation = violation or _first_violation(stream, batch)
         events.readings = {**file.readings, "in_pieces": True}
         return _without_violation(stream) if violation is None else explained(violation)
@@ -183,12 +183,13 @@ def _wants_more(checker: DataChecker, stream: Stream) -> bool:
     return isinstance(checker, Linearizable) and checker.all_keys and stream.key is not None
 
 
-def _may_be_excused(violation: _Violation, conduct: Conduct) -> bool:
-    is_ordered_by_lines = conduct.time < 0 and conduct.index == conduct.events - 1
-    if not (conduct.has_overlap or is_ordered_by_lines):
+def _may_be_excused(violation: _Violation, pairing: Pairing) -> bool:
+    is_ordered_by_lines = pairing.time < 0 and pairing.index == pairing.events - 1
+    if not (pairing.has_overlap or is_ordered_by_lines):
         return True
     return any(
-        op.index < violation.event.index and op.value is not None for op in conduct.running.values()
+        one.call < violation.event.index and one.value is not None
+        for one in pairing.running.values()
     )
 
 

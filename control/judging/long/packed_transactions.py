@@ -7,8 +7,8 @@ import msgspec
 from labrys.checkers.checker import Evidence, run_within_memory
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.formats.keyed import is_keyed
-from labrys.checkers.formats.streaming.validation import Conduct
-from labrys.checkers.history import History, HistoryError
+from labrys.checkers.formats.streaming.validation import assert_normal, paired
+from labrys.checkers.history import History, HistoryError, Pairing
 from labrys.checkers.long.pairing import operations_of
 from labrys.checkers.long.register import Unfit
 from labrys.checkers.op import Op
@@ -46,10 +46,10 @@ class _OfFile:
             return CheckResult(Verdict.ERROR, str(error))
 
     def _normal(self) -> Iterator[Op]:
-        conduct = Conduct()
+        pairing = Pairing()
         for batch in self._events.plain_batches():
-            conduct.see(batch)
-            conduct.assert_normal()
+            paired(pairing, batch)
+            assert_normal(pairing)
             if any(op.key is not None for op in batch):
                 raise Unfit("its transactions have keys")
             yield from batch

@@ -2,12 +2,14 @@
 
 All give the same verdict, or refuse. They differ in what they can take, and in the time and the
 memory that they need. What does not hold a history in memory gets it in its normal form (see
-formats/_streaming/normal.py), or refuses what is not in that form.
+formats/streaming/normal.py), or refuses what is not in that form.
 """
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections import deque
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from itertools import chain
 from pathlib import Path
 from typing import Final, Protocol
 
@@ -24,9 +26,8 @@ from labrys.checkers.checker import (
 )
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.formats.read import with_line
-from labrys.checkers.history import History, HistoryError
+from labrys.checkers.history import History, HistoryError, Operation, Pairing
 from labrys.checkers.linearizability.checker import Linearizable
-from labrys.checkers.long.pairing import numbered
 from labrys.checkers.long.register import Unfit
 from labrys.checkers.models import MODELS
 from labrys.checkers.verdict import Cause, CheckResult, Verdict
@@ -40,6 +41,8 @@ from labrys.control.judging.long.in_pieces import Growing, InPieces
 _HELD_MIB_MAX: Final = 100
 """Events that take more are not held at a time if there is another way. To judge them takes about
 half as much again."""
+_RETIRING_MIB: Final = 8
+"""Events that take at least this much are judged while they are read, if their keys allow it."""
 _PACKED_MIB: Final = 8
 """Transactions whose events take at least this much are held compressed."""
 _PORTIONS_HELD: Final = 5
@@ -69,8 +72,12 @@ def strategies(
         ]
     held_mib = min(_HELD_MIB_MAX, memory_mib / 3)
     ways: list[Strategy] = [_Whole(checker), _Normalised(checker, held_mib)]
-    if events.kept is None and memory.history_least_mib(events.path) > held_mib:
+    least_mib = 0 if events.kept else memory.history_least_mib(events.path)
+    if least_mib > held_mib:
         ways.reverse()
+    if least_mib >= _RETIRING_MIB and isinstance(checker, Linearizable):
+        # If keys are not retired, the try has to end early unless it can hold them all.
+        ways.insert(0, _Retiring(checker, held_mib * (0.5 if least_mib > held_mib else 2)))
     return [_Limited(way) for way in (InColumns(checker), *_packing(checker, events), *ways)]
 
 
@@ -155,6 +162,36 @@ class _Whole(msgspec.Struct, frozen=True):
             raise HistoryError(f"{in_words(error)}, of {events.name}") from error
 
 
+class _Retiring(msgspec.Struct, frozen=True):
+    """A file as it was written, of which only the keys in use are held.
+
+    Other checkers would need the marks of the phases that come later.
+    """
+
+    checker: Linearizable
+    held_mib: float
+
+    def judge(self, events: EventFile, evidence: Evidence) -> CheckResult:
+        from labrys.checkers.formats.streaming.validation import operations_in
+        from labrys.checkers.long.retiring import retiring
+
+        pairing, ceiling_mib = Pairing(), memory.resident_mib() + self.held_mib
+
+        def batches() -> Iterator[list[Operation]]:
+            for batch in operations_in(events, pairing):
+                if memory.resident_mib() > ceiling_mib:
+                    raise Unfit("its keys are in use for too long")
+                yield batch
+
+        portions = retiring(batches(), pairing)
+        result = self.checker.check_portions(portions, evidence)
+        if result.verdict is Verdict.ERROR:
+            raise Unfit(result.summary)  # read as a whole, the error gets its line
+        if result.verdict is Verdict.INVALID:
+            deque(portions, maxlen=0)  # if time ran out, the rest may still make that void
+        return result
+
+
 class _Normalised(msgspec.Struct, frozen=True):
     """Data that is judged key by key, from its normal form, and never all of it in memory."""
 
@@ -163,16 +200,31 @@ class _Normalised(msgspec.Struct, frozen=True):
 
     def judge(self, events: EventFile, evidence: Evidence) -> CheckResult:
         from labrys.checkers.formats.streaming.normal import normalised
+        from labrys.checkers.long.portions import LongKey
 
         checker = self.checker
         if not isinstance(checker, KeyChecker):
             raise Unfit("its keys depend on each other")
+        is_register = isinstance(checker, Linearizable) and checker.model.is_register
+        by_key, has_long_key = _ByKey(checker, {}, self.held_mib, fits_always=is_register), False
+        try:  # Most files need no rewriting, and are read only once.
+            result = by_key.judge(events, evidence)
+        except LongKey:
+            has_long_key = True
+            if not is_register:
+                raise
+        except Unfit:
+            pass
+        else:
+            events.readings["in_pieces"] = True
+            return result
         with normalised(events) as normal:
-            ways: list[Strategy] = [_ByKey(checker, normal.clients, self.held_mib)]
-            if isinstance(checker, Linearizable) and checker.model.is_register:
+            by_key = msgspec.structs.replace(by_key, clients=normal.clients, is_rewritten=True)
+            ways: list[Strategy] = [] if has_long_key else [by_key]
+            if is_register:
                 ways = [
                     *([] if normal.events is events else [InColumns(checker, normal.clients)]),
-                    _ByKey(checker, normal.clients, self.held_mib, fits_always=True),
+                    *ways,
                     InPieces(checker, normal.clients),
                     InColumns(checker, normal.clients, is_last_resort=True),
                 ]
@@ -184,30 +236,37 @@ class _Normalised(msgspec.Struct, frozen=True):
 
 
 class _ByKey(msgspec.Struct, frozen=True):
-    """A file in normal form, portion by portion, each with all operations of some keys."""
+    """A file as it was written, portion by portion, each with all operations of some keys."""
 
     checker: KeyChecker
     clients: Mapping[int, int]
     held_mib: float
     fits_always: bool = False
     """Whether to refuse a key that is longer than that, because there is another way."""
+    is_rewritten: bool = False
+    """Whether the file is a normal form, whose order holds whatever its times say."""
 
     def judge(self, events: EventFile, evidence: Evidence) -> CheckResult:
+        from labrys.checkers.formats.streaming.spool import Spool, scratch_file
+        from labrys.checkers.formats.streaming.validation import operations_in
         from labrys.checkers.long.line_count import bytes_in_memory
-        from labrys.checkers.long.portions import portions
+        from labrys.checkers.long.portions import Portions
 
+        pairing = Pairing(monotonic=not self.is_rewritten, clients=self.clients)
+        batches = operations_in(events, pairing)
+        first = next(batches)  # Most files that are refused are refused here.
         size_mib = count = 0.0
         for lines in events.pieces():
             size_mib += bytes_in_memory(lines) / memory.MIB
             count += lines.count(b"\n")
         share = self.held_mib / max(size_mib, self.held_mib)
-        each = portions(
-            numbered(events.plain()),
-            math.ceil(_PORTIONS_HELD / share),
-            events_max=(count + 1) * (share if self.fits_always else max(share, 0.75)),
-            clients=self.clients,
-        )
-        result = self.checker.check_portions(each, evidence)
+        operations_max = (count + 1) / 2 * (share if self.fits_always else max(share, 0.75))
+        with scratch_file() as file:
+            spool: Spool[Operation] = Spool(file, list[Operation])
+            portions = Portions(math.ceil(_PORTIONS_HELD / share), operations_max, spool)
+            for batch in chain([first], batches):
+                portions.add(batch)
+            result = self.checker.check_portions(portions.ended(pairing.remarks), evidence)
         if result.verdict is Verdict.ERROR:
             raise Unfit(result.summary)  # read as a whole, the error gets its line
         return result

@@ -227,8 +227,13 @@ def _contains(events: EventFile, *codes: str) -> bool:
         errors = {repr(op.error) for op in events.history.ops if op.error is not None}
         return any(code in error for error in errors for code in codes)
     pieces = (lines for name in (events.name, *events.joined) for lines in EventFile(name).pieces())
-    try:
-        return any(code.encode() in lines for lines in pieces for code in codes)
+    texts = [code.encode() for code in codes]
+    try:  # A single byte is found ten times as fast, and mostly one is missing.
+        return any(
+            all(map(lines.__contains__, text)) and text in lines
+            for lines in pieces
+            for text in texts
+        )
     except Unfit:
         return True
 

@@ -7,12 +7,15 @@ from tests.checkers.distinct_histories import distinct_register
 from tests.checkers.generate import as_history
 from tests.checkers.oracle import Act, is_linearizable_wgl
 
+from labrys.checkers.checker import Evidence
+from labrys.checkers.linearizability.checker import Linearizable as Linearizability
 from labrys.checkers.linearizability.distinct import (
     bag,
     counter,
     fifo,
     owned_mutex,
     register,
+    strings,
     whole_reads,
 )
 from labrys.checkers.linearizability.distinct import stack as stacks
@@ -22,6 +25,7 @@ from labrys.checkers.linearizability.distinct.outcome import (
     Outcome,
     Violation,
 )
+from labrys.checkers.models.registers import Kv
 
 
 def test_register_agrees_with_wing_gong_lowe(histories: range) -> None:
@@ -187,3 +191,64 @@ def test_mutex_held_twice_and_counter_that_fell() -> None:
     outcome = counter.check(as_history(fell).operations)
     assert isinstance(outcome, Violation)
     assert outcome.ops[-1] == 4
+
+
+def _joined_pieces(rng: random.Random, ending: str) -> list[Act]:
+    """Reads, writes and appends of a store that now and then loses, repeats or serves old data."""
+    states: list[str | None] = [None]
+    running: list[tuple[str, str, int]] = []
+    acts: list[Act] = []
+    count, width = rng.randint(3, 14), rng.randint(1, 4)
+    for event in range(2 * count):
+        if len(running) < width and len(acts) + len(running) < count and rng.random() < 0.6:
+            running.append(
+                (rng.choice(["read", "append"] * 3 + ["write"]), f"{event}{ending}", event)
+            )
+        elif running:
+            f, piece, call = running.pop(rng.randrange(len(running)))
+            state = rng.choice(states) if rng.random() < 0.15 else states[-1]
+            if f == "read":
+                acts.append(Act(f, state, call, event))
+                continue
+            states.append(
+                piece if f == "write" else (state or "") + piece * rng.choice([1] * 30 + [2])
+            )
+            acts.append(Act(f, piece, call, None if rng.random() < 0.1 else event))
+    return acts + [Act(f, piece, call, None) for f, piece, call in running if f != "read"]
+
+
+@pytest.mark.parametrize("ending", [";", ""], ids=["clear cuts", "one piece begins with another"])
+def test_strings_agree_with_wing_gong_lowe(histories: range, ending: str) -> None:
+    kinds = set()
+    for seed in histories:
+        acts = _joined_pieces(random.Random(f"strings {seed}"), ending)
+        outcome = strings.check(as_history(acts).operations, None, Kv.functions, nil_any=False)
+        if isinstance(outcome, NotApplicable):
+            assert not ending, f"seed {seed}: {acts}: {outcome}"
+            continue
+        is_right = isinstance(outcome, Linearizable) is is_linearizable_wgl(None, acts)
+        assert is_right, f"seed {seed}: {acts}: {outcome}"
+        kinds.add(getattr(outcome, "kind", "valid"))
+    assert kinds >= {"valid", "stale", "reads-disagree"}
+
+
+@pytest.mark.parametrize(
+    ("steps", "sentence"),
+    [
+        ("+a +b =ab =a", 'Stale read: process 3 read "a" at'),
+        ("+a +b =a", 'Lost: "b", acknowledged to process 1'),
+        ("+a +b =abb", "Duplicate: "),
+        ("+a +b =ab =b", "Reads disagree about the order: "),
+        ("+a +b =ba", "Against real time: "),
+        ("+a =ab +b", "Read too early: "),
+        ("+a =ac", 'Value that was never written: process 1 read "ac" at 0.000003000 s, with "c".'),
+    ],
+)
+def test_strings_say_what_is_wrong(steps: str, sentence: str) -> None:
+    acts = [
+        Act("append" if step[0] == "+" else "read", step[1:], 2 * number, 2 * number + 1)
+        for number, step in enumerate(steps.split())
+    ]
+    (finding,) = Linearizability("kv").check(as_history(acts), Evidence()).findings
+    assert finding.message.startswith(sentence)
+    assert "was never written" not in "".join(finding.details)

@@ -17,7 +17,7 @@ from tests.control.judging.flags import reading
 from labrys.checkers.formats import event_lines
 from labrys.checkers.formats.streaming import spool
 from labrys.checkers.linearizability import kernel
-from labrys.checkers.long import columns, portions
+from labrys.checkers.long import columns, portions, retiring
 from labrys.checkers.long.register import Unfit
 from labrys.checkers.verdict import Verdict
 from labrys.control.judging.long import in_columns, in_pieces, strategies
@@ -34,6 +34,11 @@ WAYS: dict[str, list[tuple[Any, str, Any]]] = {
     "as it comes": [],
     "whole": [(strategies.InColumns, "judge", refuse)],
     "without compiled code": [(kernel, "native", None)],
+    "as keys retire": [
+        (strategies.InColumns, "judge", refuse),
+        (strategies, "_RETIRING_MIB", 0),
+        (retiring, "_IDLE_OPERATIONS", 2),
+    ],
     "in portions": [
         (strategies.InColumns, "judge", refuse),
         (strategies._Whole, "judge", refuse),
@@ -59,7 +64,7 @@ WAYS: dict[str, list[tuple[Any, str, Any]]] = {
 def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(event_lines, "_PIECE_BYTES", 100)
     monkeypatch.setattr(spool, "_SORTED_AT_ONCE", 11)
-    monkeypatch.setattr(portions, "_BUFFERED_EVENTS", 13)
+    monkeypatch.setattr(portions, "_BUFFERED_OPERATIONS", 7)
     monkeypatch.setattr(portions, "gc", Mock(collect=lambda: 0))  # it would take most of the time
 
 
