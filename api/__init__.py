@@ -9,10 +9,12 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from labrys.control.errors import LabrysError
+    from labrys.control.report.table.row import Row
     from labrys.control.testing.cluster import Cluster, Judged
     from labrys.control.testing.interactive import cluster, run_test
     from labrys.control.testing.marked import Run
     from labrys.control.testing.recorded import OpError, RecordedClient
+    from labrys.control.testing.tables import table
     from labrys.reaching import reached
 
     __version__: str
@@ -20,6 +22,8 @@ if TYPE_CHECKING:
 _MODULES = {
     "reaching": ("reached",),
     "control.errors": ("LabrysError",),
+    "control.report.table.row": ("Row",),
+    "control.testing.tables": ("table",),
     "control.testing.cluster": ("Cluster", "Judged"),
     "control.testing.interactive": ("cluster", "run_test"),
     "control.testing.marked": ("Run",),
@@ -31,11 +35,13 @@ __all__ = [
     "LabrysError",
     "OpError",
     "RecordedClient",
+    "Row",
     "Run",
     "__version__",
     "cluster",
     "reached",
     "run_test",
+    "table",
 ]
 
 

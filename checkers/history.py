@@ -15,7 +15,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from functools import cached_property
 from operator import attrgetter
 from pathlib import Path
-from typing import Any, Final, NamedTuple, Self
+from typing import Any, Final, NamedTuple
 
 import msgspec
 from msgspec import UNSET, UnsetType
@@ -204,14 +204,6 @@ class History:
         self._remarks: Sequence[Op] = pairing.remarks
         self.phases = Phases(self._remarks)
 
-    @classmethod
-    def paired(cls, operations: Iterable[Operation], remarks: Sequence[Op]) -> Self:
-        """Return the history of what a `Pairing` has made, or of some of its operations."""
-        history = cls(remarks, monotonic=False)
-        history.operations = tuple(operations)
-        del history.ops
-        return history
-
     @cached_property
     def ops(self) -> tuple[Op, ...]:
         """All events, in order."""
@@ -259,6 +251,14 @@ class History:
         A history without any mark, such as a bare file, is all `main`.
         """
         return self.phases.of(index)
+
+
+def already_paired(operations: Iterable[Operation], remarks: Sequence[Op]) -> History:
+    """Return the history of what a `Pairing` has made, or of some of its operations."""
+    history = History(remarks, monotonic=False)
+    history.operations = tuple(operations)
+    del history.ops  # Few checkers need them, and then they are put together again.
+    return history
 
 
 class Phases:

@@ -62,8 +62,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Register the mark."""
+    """Register the mark, and keep pytest from compiling all of labrys again."""
     config.addinivalue_line("markers", _HELP)
+    # pytest rewrites the asserts of every package with a plugin, and has no public way to opt out.
+    marked: set[str] = getattr(config.pluginmanager.rewrite_hook, "_must_rewrite", set())
+    marked -= {name for name in marked if name.partition(".")[0] == "labrys"}
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

@@ -149,6 +149,9 @@ def check_correct_run(folder: Path, env: str, timing: tuple[str, ...]) -> WholeR
     }
     assert len(nodes) == 5
     assert all("role=" in log for log in nodes.values())
+    arrivals = map(json.loads, (run.directory / "arrivals.jsonl").read_text().splitlines())
+    arrived = {each["node"]: each["lines"][-1] for each in arrivals}
+    assert all(0 < arrived[node] <= log.count("\n") for node, log in nodes.items()), arrived
     again = labrys("check", str(run.directory))
     assert again.returncode == 0, again.stdout + again.stderr
     return run

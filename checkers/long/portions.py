@@ -9,7 +9,7 @@ from typing import Final, Self
 
 from labrys.checkers.eventual.final_reads import ANNOUNCEMENT
 from labrys.checkers.formats.streaming.spool import Place, Spool
-from labrys.checkers.history import PHASE, History, Operation
+from labrys.checkers.history import PHASE, History, Operation, already_paired
 from labrys.checkers.long.register import Unfit
 from labrys.checkers.op import Op
 
@@ -78,7 +78,7 @@ class Portions:
             operations = [*chain.from_iterable(map(self._spool.get, places)), *rest]
             if operations:
                 operations.sort(key=attrgetter("invoke.index"))
-                yield History.paired(operations, self._remarks)
+                yield already_paired(operations, self._remarks)
             del operations
             if number >= due:  # The collector is off during a check.
                 due = number + (1 if gc.collect() > _FEW_OBJECTS else _CLEAN_PORTIONS)

@@ -9,7 +9,7 @@ from itertools import compress
 from operator import attrgetter, not_
 from typing import Final
 
-from labrys.checkers.history import History, Operation, Pairing
+from labrys.checkers.history import History, Operation, Pairing, already_paired
 from labrys.checkers.long.register import Unfit
 
 _IDLE_OPERATIONS: Final = 2_000
@@ -37,12 +37,12 @@ def retiring(batches: Iterable[list[Operation]], pairing: Pairing) -> Iterator[H
         if idle := set(keys[:looked_at]) - in_use:
             retired |= idle
             are_idle = [*map(idle.__contains__, keys)]
-            yield History.paired(compress(held, are_idle), pairing.remarks)
+            yield already_paired(compress(held, are_idle), pairing.remarks)
             are_kept = [*map(not_, are_idle)]
             held, keys = [*compress(held, are_kept)], [*compress(keys, are_kept)]
         looked_at = len(held)
     _assert_new(set(keys), retired)
-    yield History.paired(held, pairing.remarks)
+    yield already_paired(held, pairing.remarks)
 
 
 def _assert_new(keys: set[str | None], retired: set[str | None]) -> None:

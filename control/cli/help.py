@@ -27,10 +27,10 @@ _COMMON: Final = {
     "suite": "time-budget seed only shard jobs json",
     "check": "model level workload format json",
     "show": "model level format runs-dir json",
-    "export": "format output key model runs-dir json",
+    "export": "format output filter runs-dir json",
     "serve": "host port model runs-dir json",
     "maelstrom serve": "host port model runs-dir json",
-    "history": "key process node from to around json",
+    "history": "filter around key from to json",
     "maelstrom test": "bin workload node-count nemesis time-limit rate env test-count",
     "maelstrom hunt": "seeds time-budget jobs bin workload node-count nemesis",
 }

@@ -1,26 +1,27 @@
-"""`labrys history`: the operations of a run."""
+"""`labrys history`: the operations, faults, leaders and log lines of a run."""
 
+import re
 from pathlib import Path
 from typing import Any
 
 import click
 
 from labrys.control.cli.history_files import FILE_HELP, file_options, history_file
-from labrys.control.cli.options import JSON, RUN, RUN_HELP, RUNS_DIR, RunCommand
+from labrys.control.cli.options import FILTER, JSON, RUN, RUN_HELP, RUNS_DIR, RunCommand
 
 
-def _index(text: str) -> int:
-    try:
+def _event_or_moment(text: str) -> int | float:
+    if re.fullmatch(r"\d{1,18}", text):
         return int(text)
-    except ValueError:
-        raise click.BadParameter(
-            f"{text!r} is not the index of an operation; to select by time, use --from and --to"
-        ) from None
+    if moment := re.fullmatch(r"(\d{1,12}\.\d*|\d{1,12}(?= ?s)) ?s?", text):
+        return float(moment[1])
+    raise click.BadParameter(f"{text!r} is neither an index such as 1219 nor a time such as 12.4s")
 
 
 @file_options()
 @click.command(cls=RunCommand, epilog=f"{RUN_HELP} {FILE_HELP}")
 @RUN
+@FILTER
 @click.option("--key", help="Only operations on this key.")
 @click.option("--process", help="Only operations of this process: a number, or nemesis for faults.")
 @click.option("--f", "f", help="Only this function, e.g. read, write, cas or kill.")
@@ -28,32 +29,38 @@ def _index(text: str) -> int:
     "--type",
     "op_type",
     type=click.Choice(["invoke", "ok", "fail", "info"]),
-    help="Only events of this type.",
+    help="Only operations with this outcome; with --json, only events of this type.",
 )
 @click.option("--node", help="Only operations sent to this node.")
 @click.option("--from", "from_s", type=float, metavar="S", help="Start at this second of the run.")
 @click.option("--to", "to_s", type=float, metavar="S", help="Stop at this second of the run.")
 @click.option(
     "--around",
-    type=_index,
-    metavar="INDEX",
-    help="Show the operation with this index, marked with >, and all operations within half a "
-    "second of it.",
+    type=_event_or_moment,
+    metavar="INDEX|TIME",
+    help="Show everything within half a second of an operation, which is marked with >, or of a "
+    "moment such as 12.4s. That includes the log lines of all nodes.",
 )
 @RUNS_DIR
 @JSON
 def history(run: str, runs_dir: Path, as_json: bool, **filters: Any) -> None:
-    """Print the operations of a run or history file, optionally filtered.
+    """Print the operations, faults and leaders of a run or history file, one per line.
+
+    Log lines appear with --around, or if the filter has kind:log. --json prints the events of the
+    history instead, which are two for each operation.
 
     \b
-    Example:  labrys history latest --key k7 --from 11.5 --to 12.5
+    Example:  labrys history latest --filter 'f:write outcome:fail,info duration:>1s'
+              labrys history latest --key k7 --from 11.5 --to 12.5
               labrys history -1 --around 1219
     """
-    from labrys.control.cli.stored_runs.history import print_history, print_ops
+    from labrys.control.cli.stored_runs.history import Wanted, print_table
+    from labrys.control.cli.stored_runs.subject import Subject
 
-    if file := history_file(run, filters):
-        recorded = file.history()
-        digits = 9 if any(op.time > 0 and op.time % 1_000 for op in recorded.ops) else 6
-        print_ops(recorded, file.name, as_json=as_json, digits=digits, **filters)
+    subject = Subject(run, runs_dir, history_file(run, filters))
+    wanted = Wanted(**filters)
+    around_s = subject.time_of(wanted.around) if isinstance(wanted.around, int) else wanted.around
+    if as_json:
+        subject.print_events(wanted if around_s is None else wanted.near(around_s))
     else:
-        print_history(run, runs_dir, as_json=as_json, **filters)
+        print_table(subject.source, wanted, around_s)

@@ -2,6 +2,7 @@
 
 import copy
 from collections.abc import Callable
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import click
@@ -35,8 +36,6 @@ def file_options(format_flag: str = "--format") -> Callable[[click.Command], cli
 
 def history_file(reference: str | None, options: dict[str, Any]) -> "HistoryFile | None":
     """Remove the shared options from `options`, and return the file that `reference` names."""
-    from labrys.control.judging.offline.file_run import find_file
-
     context = click.get_current_context()
     how = {str(name): options.pop(str(name)) for name in _SHARED}
     flags: list[str] = []
@@ -56,4 +55,10 @@ def history_file(reference: str | None, options: dict[str, Any]) -> "HistoryFile
             )
         return None
     join = how.pop("join")
-    return find_file([reference, *options.pop("joined")], how, flags, join=join)
+    joined, path = options.pop("joined"), Path(reference)
+    is_run = reference != "-" and (not path.exists() or (path / "test.yaml").is_file())
+    if is_run and not (flags or joined):  # Loading the readers of files takes longer than a query.
+        return None
+    from labrys.control.judging.offline.file_run import find_file
+
+    return find_file([reference, *joined], how, flags, join=join)

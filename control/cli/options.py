@@ -23,6 +23,13 @@ RUNS_DIR = click.option(
     show_default=True,
     help="Folder where runs are stored.",
 )
+FILTER = click.option(
+    "--filter",
+    "query",
+    metavar="TERMS",
+    help="Only the rows that match all these terms, as in the report: key:k7 outcome:fail,info "
+    "duration:>1s -node:n3 kind:log text.",
+)
 JSON = click.option(
     "--json", "as_json", is_flag=True, help="Print results as JSON, one object per line."
 )

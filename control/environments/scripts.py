@@ -3,7 +3,7 @@
 netns calls `run_script` locally. docker and ssh send this file to each node and keep it running
 there as a long-lived shell (`serve`), because a new exec per script costs 56 ms. So it uses only
 the standard library, and all environments treat output, background processes and scripts that do
-not end in the same way.
+not end in the same way. The server also notes when the lines of a log arrive.
 """
 
 import json
@@ -13,9 +13,13 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import IO, NamedTuple
+
+_LOOK_EVERY_S = 0.01
+_PIECE_BYTES = 1 << 16
 
 
 class Ended(NamedTuple):
@@ -59,11 +63,60 @@ def search_path() -> str:
     return os.environ.get("PATH", os.defpath) + ":/usr/local/sbin:/usr/sbin:/sbin"
 
 
+class LineWatch:
+    """Notes in the background when files gain lines."""
+
+    def __init__(self) -> None:
+        self._read: dict[str, tuple[int, int]] = {}
+        """By path: the bytes and the lines so far."""
+        self._news: dict[str, list[tuple[float, int]]] = {}
+        self._lock = threading.Lock()
+        self._ended = threading.Event()
+
+    def news(self, path: str) -> list[tuple[float, int]]:
+        """Return how many seconds ago a file had how many lines, since the last call for it."""
+        with self._lock:
+            if not self._read:
+                threading.Thread(target=self._run, name="line-watch", daemon=True).start()
+            self._read.setdefault(path, (0, 0))
+            self._look(path)
+            return [(time.monotonic() - at, lines) for at, lines in self._news.pop(path, ())]
+
+    def end(self) -> None:
+        """Stop looking."""
+        self._ended.set()
+
+    def _run(self) -> None:
+        while not self._ended.wait(_LOOK_EVERY_S):
+            with self._lock:
+                for path in self._read:
+                    self._look(path)
+
+    def _look(self, path: str) -> None:
+        size, before = self._read[path]
+        with suppress(OSError):  # It does not exist yet.
+            if os.stat(path).st_size > size:
+                at, lines = time.monotonic(), before
+                with open(path, "rb") as file:
+                    file.seek(size)
+                    while piece := file.read(_PIECE_BYTES):
+                        lines += piece.count(b"\n")
+                    self._read[path] = file.tell(), lines
+                if lines > before:
+                    self._news.setdefault(path, []).append((at, lines))
+
+
 def serve() -> None:
-    """Answer requests on standard input, one JSON line each: [script, timeout_s] -> Ended."""
-    for line in sys.stdin:
-        script, timeout_s = json.loads(line)
-        print(json.dumps(run_script(script, timeout_s, (), os.environ)), flush=True)
+    """Answer requests on standard input, one JSON line each.
+
+    [script, timeout_s] is answered with an `Ended`, and a path with its `LineWatch.news`.
+    """
+    watch = LineWatch()
+    for request in map(json.loads, sys.stdin):
+        if isinstance(request, str):
+            print(json.dumps(watch.news(request)), flush=True)
+        else:
+            print(json.dumps(run_script(request[0], request[1], (), os.environ)), flush=True)
 
 
 def _ended_within(pid: int, timeout_s: float) -> bool:

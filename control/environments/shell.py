@@ -49,6 +49,14 @@ class Linking(Protocol):
         """
 
 
+@runtime_checkable
+class Remote(Protocol):
+    """An environment whose logs are not on this machine."""
+
+    def new_lines(self, node: str, path: str) -> list[tuple[float, int]]:
+        """See `Shell`."""
+
+
 def program() -> bytes:
     """Return the line that makes `python3 -c BOOT` serve scripts."""
     return json.dumps(Path(scripts.__file__).read_text()).encode() + b"\n"
@@ -70,6 +78,14 @@ class Shell:
 
     def run(self, script: str, timeout_s: float) -> scripts.Ended:
         """Run `script` and return how it ended. Raises ClusterError if that is not known."""
+        doing = f"running {script.strip()[:200]!r}"
+        return scripts.Ended(*self._ask([script, timeout_s], timeout_s, doing))
+
+    def new_lines(self, path: str) -> list[tuple[float, int]]:
+        """Return the `LineWatch.news` of a file. Raises ClusterError."""
+        return [(age_s, lines) for age_s, lines in self._ask(path, 0, f"watching {path}")]
+
+    def _ask(self, request: Any, timeout_s: float, doing: str) -> Any:
         with self._lock:
             try:
                 if self._link is not None and not self._link.is_alive():
@@ -77,13 +93,12 @@ class Shell:
                 if self._link is None:
                     self._link = self._connect()
                 deadline = time.monotonic() + timeout_s + _GRACE_S
-                self._link.send(json.dumps([script, timeout_s]).encode() + b"\n")
-                answer: Any = json.loads(self._link.line(deadline))
-                return scripts.Ended(*answer)
+                self._link.send(json.dumps(request).encode() + b"\n")
+                return json.loads(self._link.line(deadline))
             except (OSError, EOFError, ValueError) as error:
                 self._drop()
                 raise ClusterError(
-                    f"{self._node}: its shell failed while running {script.strip()[:200]!r}: "
+                    f"{self._node}: its shell failed while {doing}: "
                     f"{error or type(error).__name__}; labrys will open a new shell for the next "
                     "script"
                 ) from error

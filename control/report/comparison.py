@@ -4,17 +4,19 @@ Pure: from the files of two runs to one `Comparison`, which the terminal and the
 """
 
 from collections.abc import Iterator
-from itertools import zip_longest
+from itertools import chain, zip_longest
 from typing import Any, Final
 
 import msgspec
 
+from labrys.checkers.long.events import events_of
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Verdict
+from labrys.control.report.data.batches import batches
 from labrys.control.report.data.cause import cause
 from labrys.control.report.data.faults import fault_lives
-from labrys.control.report.data.latencies import latencies
-from labrys.control.report.data.operations import OUTCOME_NAMES, Timeline
+from labrys.control.report.data.latencies import Latencies
+from labrys.control.report.data.operations import Pairing
 from labrys.control.report.schema import FaultData, Latency
 from labrys.control.store.run_files import RunFiles
 
@@ -97,7 +99,7 @@ class Comparison(msgspec.Struct, frozen=True):
 
 def compare(a: RunFiles, b: RunFiles) -> Comparison:
     """Compare two runs. What is missing in one of them is empty, never an error."""
-    timelines = Timeline(a.ops), Timeline(b.ops)
+    latencies = _latencies(a), _latencies(b)
     lives = _faults(a), _faults(b)
     pairs = [
         FaultPair(x, y, x is not None and y is not None and _plan(x) == _plan(y))
@@ -105,14 +107,14 @@ def compare(a: RunFiles, b: RunFiles) -> Comparison:
     ]
     same_seed = _seed(a) is not None and _seed(a) == _seed(b)
     return Comparison(
-        a=_side(a, timelines[0], len(lives[0])),
-        b=_side(b, timelines[1], len(lives[1])),
+        a=_side(a, latencies[0], len(lives[0])),
+        b=_side(b, latencies[1], len(lives[1])),
         spec=_differences(a.spec, b.spec),
         checkers=_differences(
             {name: check.verdict for name, check in a.results.checkers.items()},
             {name: check.verdict for name, check in b.results.checkers.items()},
         ),
-        latencies=_latency_pairs(*timelines),
+        latencies=_latency_pairs(*latencies),
         faults=pairs[:FAULTS_TOLD_MAX],
         faults_cut=len(pairs[FAULTS_TOLD_MAX:]),
         same_faults=sum(pair.same for pair in pairs),
@@ -122,10 +124,19 @@ def compare(a: RunFiles, b: RunFiles) -> Comparison:
     )
 
 
-def _side(run: RunFiles, timeline: Timeline, faults: int) -> Side:
-    counts = {"ok": 0, "fail": 0, "info": 0}
-    for operation in timeline.operations:
-        counts[OUTCOME_NAMES[operation.outcome]] += 1
+def _latencies(run: RunFiles) -> list[Latency]:
+    found = Latencies()
+    for batch in batches(Pairing(_ops(run)).pairs()):
+        found.add(batch)
+    return found.told()
+
+
+def _ops(run: RunFiles) -> Iterator[Op]:
+    return chain.from_iterable(events_of(run.ops).batches())
+
+
+def _side(run: RunFiles, latencies: list[Latency], faults: int) -> Side:
+    counts = {name: sum(getattr(row, name) for row in latencies) for name in ("ok", "fail", "info")}
     return Side(
         path=str(run.path),
         verdict=run.results.verdict,
@@ -160,8 +171,8 @@ def _differences(a: dict[str, Any], b: dict[str, Any]) -> list[Difference]:
     ]
 
 
-def _latency_pairs(a: Timeline, b: Timeline) -> list[LatencyPair]:
-    rows = [{row.f: row for row in latencies(timeline.operations)} for timeline in (a, b)]
+def _latency_pairs(a: list[Latency], b: list[Latency]) -> list[LatencyPair]:
+    rows = [{row.f: row for row in side} for side in (a, b)]
     return [
         LatencyPair(f, rows[0].get(f), rows[1].get(f)) for f in dict.fromkeys((*rows[0], *rows[1]))
     ]
@@ -173,13 +184,13 @@ _Told = tuple[tuple[Any, ...], Op]
 
 def _invocations(run: RunFiles) -> Iterator[_Told]:
     """What the clients were asked to do, in order, whichever of them did it."""
-    for op in run.ops:
+    for op in _ops(run):
         if op.is_client and op.type is OpType.INVOKE:
             yield (op.f, op.key, op.value), op
 
 
 def _events(run: RunFiles) -> Iterator[_Told]:
-    for op in run.ops:
+    for op in _ops(run):
         # The message behind the code names ports and moments, which are never the same twice.
         error = op.error[0] if isinstance(op.error, list) and op.error else op.error
         yield (op.type, op.process, op.f, op.key, op.value, error), op

@@ -202,7 +202,7 @@ class Seconds(msgspec.Struct, frozen=True):
 
 
 class LogData(msgspec.Struct, frozen=True):
-    """The tail of one node log; all columns are of one length."""
+    """An excerpt of one node log; all columns are of one length."""
 
     name: str
     at: list[int | None]
@@ -283,6 +283,8 @@ class ReportData(msgspec.Struct, frozen=True):
     """Of the finding that `cause` is from."""
     kept_data: list[str] = []
     """What the run kept of its data directories, in words."""
+    exchanges: dict[int, tuple[str, str]] = {}
+    """The request and the response, by the index of an operation's invocation."""
     start: int = 0
     """Where the time axis begins: most of the set-up lies before it."""
     set_up: int = 0

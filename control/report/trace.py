@@ -1,47 +1,62 @@
 """A run as Chrome trace events, which Perfetto (ui.perfetto.dev) and chrome://tracing draw.
 
-Three groups of tracks: the faults, the roles of the nodes, and the processes of the clients. The
-format is that of Google's "Trace Event Format"; its times are microseconds.
+Three groups of tracks: the faults, the roles and logs of the nodes, and the processes of the
+clients. The format is Google's "Trace Event Format"; its times are microseconds.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from itertools import chain
 from typing import Any, Final
 
-from labrys.checkers.op import NEMESIS
+import msgspec
+
+from labrys.checkers.formats.streaming.spool import in_batches
+from labrys.checkers.long.events import Events, events_of
 from labrys.control.report.data.faults import fault_lives
-from labrys.control.report.data.operations import OUTCOME_NAMES, Operation, Timeline
-from labrys.control.report.data.roles import role_spans
+from labrys.control.report.data.leaders import node_tracks
+from labrys.control.report.data.long_logs import logs_with_all_roles
+from labrys.control.report.data.operations import (
+    OUTCOME_NAMES,
+    Operation,
+    Pairing,
+    with_calls_marked,
+)
+from labrys.control.report.data.tracks import UNTOLD
 from labrys.control.report.labels import error_text
 from labrys.control.report.schema import OPEN, FaultData
+from labrys.control.store.files.roles import read_roles
 from labrys.control.store.run_files import RunFiles
+from labrys.control.store.timed_logs import LOG_LINE_CHARS_MAX, timed_logs
 
+_BATCH: Final = 10_000
 _FAULTS, _NODES, _CLIENTS = 1, 2, 3
 _COLOR: Final = {"ok": "good", "fail": "grey", "info": "terrible"}
 
 
-def trace(run: RunFiles) -> dict[str, Any]:
-    """Return the trace of a run as JSON values. Missing parts are empty, never an error."""
-    timeline = Timeline(run.ops)
-    moments = [op.time for op in run.ops] + [event.time for event in run.faults]
-    end_ns = max(moments, default=0)
-    return {
-        "displayTimeUnit": "ms",
-        "otherData": {
-            "name": run.results.name or run.spec.get("name"),
-            "seed": run.results.seed,
-            "verdict": run.results.verdict,
-            "rerun": run.results.rerun,
-        },
-        "traceEvents": [
-            *_names(_FAULTS, "faults"),
-            *_names(_NODES, "nodes"),
-            *_names(_CLIENTS, "clients"),
-            *_phases(run),
-            *_faults(run, end_ns),
-            *_roles(run, end_ns),
-            *_operations(timeline, end_ns),
-        ],
+def trace(run: RunFiles) -> Iterator[bytes]:
+    """Yield the trace of a run as pieces of JSON. Missing parts are empty, never an error."""
+    events, results = events_of(run.ops), run.results
+    end_ns = max([0, events.end_ns, *(event.time for event in run.faults)])
+    faults = fault_lives(run.faults, results.nodes)
+    about = {
+        "name": results.name or run.spec.get("name"),
+        "seed": results.seed,
+        "verdict": results.verdict,
+        "rerun": results.rerun,
     }
+    head = [*_names(_FAULTS, "faults"), *_names(_NODES, "nodes"), *_names(_CLIENTS, "clients")]
+    whole = {"displayTimeUnit": "ms", "otherData": about, "traceEvents": head}
+    yield msgspec.json.encode(whole).removesuffix(b"]}")
+    rest = chain(
+        _phases(events),
+        _faults(faults, end_ns),
+        _nodes(run, faults, end_ns),
+        _operations(events, end_ns),
+    )
+    for batch in in_batches(rest, _BATCH):
+        yield b"," + msgspec.json.encode(batch)[1:-1]
+    yield b"]}\n"
 
 
 def _names(group: int, name: str) -> Iterator[dict[str, Any]]:
@@ -68,20 +83,19 @@ def _slice(
     }
 
 
-def _phases(run: RunFiles) -> Iterator[dict[str, Any]]:
-    for op in run.ops:
-        if op.process == NEMESIS and op.f == "phase":
-            yield {
-                **{"ph": "i", "s": "g", "pid": _FAULTS, "tid": 0},
-                **{"name": f"phase {op.value}", "ts": op.time / 1000},
-            }
+def _phases(events: Events) -> Iterator[dict[str, Any]]:
+    for op in events.phases.marks:
+        yield {
+            **{"ph": "i", "s": "g", "pid": _FAULTS, "tid": 0},
+            **{"name": f"phase {op.value}", "ts": op.time / 1000},
+        }
 
 
-def _faults(run: RunFiles, end_ns: int) -> Iterator[dict[str, Any]]:
+def _faults(faults: Sequence[FaultData], end_ns: int) -> Iterator[dict[str, Any]]:
     """A track for each kind; where two of a kind overlap, the later one gets one of its own."""
     tracks: dict[tuple[str, int], tuple[int, int]] = {}
     """By kind and lane: number of the track, and when its last fault ended."""
-    for fault in fault_lives(run.faults, run.results.nodes):
+    for fault in faults:
         start = _ns(fault.applied, fault.planned)
         end = end_ns if fault.undone is None else fault.undone * 1000
         lane = 0
@@ -114,22 +128,38 @@ def _fault_args(fault: FaultData) -> dict[str, Any]:
     }
 
 
-def _roles(run: RunFiles, end_ns: int) -> Iterator[dict[str, Any]]:
-    for track, log in enumerate(run.logs):
-        spans = list(role_spans(log, end_ns))
-        if spans:
-            yield _track(_NODES, track, log.name)
-        for span in spans:
-            name = f"{span.role} {span.term}"
-            yield _slice(_NODES, track, name, (span.start, span.end), {"term": span.term})
+def _nodes(run: RunFiles, faults: Sequence[FaultData], end_ns: int) -> Iterator[dict[str, Any]]:
+    """A track for the roles of each node, and one for each log."""
+    tracks = node_tracks(
+        run, read_roles(run.path), logs_with_all_roles(run), faults, end_ns // 1000
+    )
+    for number, track in enumerate(tracks):
+        yield _track(_NODES, number, track.node)
+        for role in track.roles:
+            term = None if role.term == UNTOLD else role.term
+            name = role.role if term is None else f"{role.role} {term}"
+            yield _slice(_NODES, number, name, (role.start * 1000, role.end * 1000), {"term": term})
+    for number, log in enumerate(
+        timed_logs(run.path, run.zero, run.faults, extra=True), len(tracks)
+    ):
+        yield _track(_NODES, number, f"log of {log.name}")
+        with suppress(OSError):
+            for line in log.lines():
+                if line.at_ns is not None:
+                    yield {
+                        **{"ph": "i", "s": "t", "pid": _NODES, "tid": number, "cat": "log"},
+                        **{"name": line.text[:LOG_LINE_CHARS_MAX], "ts": line.at_ns / 1000},
+                    }
 
 
-def _operations(timeline: Timeline, end_ns: int) -> Iterator[dict[str, Any]]:
-    processes = {int(operation.invoke.process) for operation in timeline.operations}
-    for process in sorted(processes):
-        yield _track(_CLIENTS, process, f"process {process}")
-    for operation in timeline.operations:
-        yield _operation(operation, end_ns)
+def _operations(events: Events, end_ns: int) -> Iterator[dict[str, Any]]:
+    processes: set[int] = set()
+    for batch in in_batches(Pairing(chain.from_iterable(events.batches())), _BATCH):
+        for operation in with_calls_marked(batch):
+            if (process := int(operation.invoke.process)) not in processes:
+                processes.add(process)
+                yield _track(_CLIENTS, process, f"process {process}")
+            yield _operation(operation, end_ns)
 
 
 def _operation(operation: Operation, end_ns: int) -> dict[str, Any]:

@@ -9,9 +9,8 @@ from typing import Final
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.logs.raftkv_lines import raftkv_says
 from labrys.control.nemesis.targets import nodes as targets
-from labrys.control.store.files.log_times import bends
+from labrys.control.store.files.log_times import bends, line_times
 from labrys.control.store.files.roles import LEADER, RoleChange
-from labrys.control.store.run_files import line_times
 
 _ROLE: Final = re.compile(r"role=(\S+) term=(\d{1,18}) ")
 

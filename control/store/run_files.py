@@ -5,10 +5,9 @@ that went wrong, so nothing in here raises for a missing or damaged file: what c
 returned, and what cannot becomes a notice for the page.
 """
 
-import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from datetime import UTC, datetime
+from datetime import datetime
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
@@ -26,8 +25,9 @@ from labrys.control.base.stored_file import read_stored, versions
 from labrys.control.spec.project.tested import TESTED, read_tested
 from labrys.control.spec.yaml_file import load_yaml
 from labrys.control.store import run_state
-from labrys.control.store.files.log_times import Bend, bends, straightened
+from labrys.control.store.files.log_times import wall_time
 from labrys.control.store.results import Results, decode_results
+from labrys.control.store.timed_logs import NodeLog, timed_logs
 
 T = TypeVar("T")
 
@@ -36,20 +36,6 @@ LEDGER_BYTES_MAX: Final = 1 << 20
 """A longer ledger is not held in memory."""
 LOG_LINES_MAX: Final = 2_000
 """Lines kept of each log file: the last ones."""
-LOG_BYTES_MAX: Final = 4 << 20
-"""Bytes read of each log file: the last ones."""
-LOG_LINE_CHARS_MAX: Final = 500
-
-
-class NodeLog(msgspec.Struct, frozen=True):
-    """The tail of one log file of a node."""
-
-    name: str
-    """The node, with the file's name behind it unless that is just `log`."""
-    lines: tuple[tuple[int | None, str], ...]
-    """Nanoseconds on the clock of the history (None: no time in the line) and the text."""
-    cut_lines: int = 0
-    """Earlier lines that were left out; -1 when they were not even counted."""
 
 
 class RunFiles(msgspec.Struct, frozen=True):
@@ -74,30 +60,30 @@ class RunFiles(msgspec.Struct, frozen=True):
     """If `path` is a history file instead of a run directory: how the file was read."""
 
 
-def read_run(path: Path, *, with_logs: bool = True) -> RunFiles:
+def read_run(path: Path, *, with_logs: bool = True, with_ops: bool = True) -> RunFiles:
     """Read the run directory at `path`. Missing and damaged parts end up in `notices`."""
     notices: list[str] = []
     faults = _read_faults(path / "faults.jsonl", notices)
     goes_on = run_state.goes_on(path)
     results = _read_results(path / "results.json", goes_on, notices)
     zero = wall_time(results.started_at or "")
-    return RunFiles(
+    run = RunFiles(
         path=path,
         spec=read_spec(path / "test.yaml", results.rerun, notices),
         results=results,
-        ops=_read_ops(path / "history.jsonl", notices),
+        ops=_read_ops(path / "history.jsonl", notices) if with_ops else (),
         faults=faults,
-        logs=_read_logs(path / "nodes", zero, faults, notices) if with_logs else (),
         zero=zero,
         goes_on=goes_on and results.verdict is None,
         what_was_tested=_what_was_tested(path, notices),
-        notices=tuple(notices),
     )
+    logs = _read_logs(run, notices) if with_logs else ()
+    return msgspec.structs.replace(run, logs=logs, notices=tuple(notices))
 
 
 def with_logs(run: RunFiles) -> RunFiles:
     """Add the logs to a run that was read without them."""
-    logs = run.logs or _read_logs(run.path / "nodes", run.zero, run.faults, [])
+    logs = run.logs or _read_logs(run, [])
     return msgspec.structs.replace(run, logs=logs)
 
 
@@ -234,86 +220,16 @@ def _versions(path: Path) -> str:
     return versions(run_state.made_by(path.parent))
 
 
-def _read_logs(
-    folder: Path, zero: datetime | None, faults: Iterable[FaultEvent], notices: list[str]
-) -> tuple[NodeLog, ...]:
-    try:
-        files = sorted(file for file in folder.glob("*/*") if file.is_file())
-    except OSError:
-        files = []
-    if not files:
-        notices.append("there are no node logs in nodes/")
+def _read_logs(run: RunFiles, notices: list[str]) -> tuple[NodeLog, ...]:
     logs: list[NodeLog] = []
+    if not (files := timed_logs(run.path, run.zero, run.faults)):
+        notices.append("there are no node logs in nodes/")
     for file in files:
-        node = file.parent.name
-        name = node if file.name in ("log", "log.txt") else f"{node}/{file.name}"
         try:
-            logs.append(_read_log(file, name, zero, bends(faults, node)))
+            logs.append(file.excerpt(LOG_LINES_MAX))
         except OSError as error:
-            notices.append(f"the log {name} cannot be read: {error.strerror}")
+            notices.append(f"the log {file.name} cannot be read: {error.strerror}")
     return tuple(logs)
-
-
-def _read_log(file: Path, name: str, zero: datetime | None, bent: list[Bend] | None) -> NodeLog:
-    with file.open("rb") as stream:
-        size = stream.seek(0, 2)
-        skipped = max(0, size - LOG_BYTES_MAX)
-        stream.seek(skipped)
-        lines = stream.read(LOG_BYTES_MAX).decode(errors="replace").splitlines()
-    cut = -1 if skipped else max(0, len(lines) - LOG_LINES_MAX)
-    # The whole of it is read for the sake of its first line, at which the clocks were still right.
-    moments = line_times(lines, zero, bent)
-    timed: list[tuple[int | None, str]] = []
-    at: int | None = None
-    for moment, line in zip(moments[-LOG_LINES_MAX:], lines[-LOG_LINES_MAX:], strict=True):
-        # A line without a time (a traceback) belongs to the moment of the line before it.
-        at = moment if moment is not None else at
-        timed.append((at, line[:LOG_LINE_CHARS_MAX]))
-    return NodeLog(name=name, lines=tuple(timed), cut_lines=cut)
-
-
-def line_times(
-    lines: Sequence[str], zero: datetime | None, bent: list[Bend] | None
-) -> list[int | None]:
-    """Return when the lines of a log were written, in nanoseconds of the history; None: unknown.
-
-    `zero` is the wall time at time 0, and `bent` how faults bent the clocks of this node.
-    """
-    stamps = [_stamp(line, zero) for line in lines]
-    return [wall for wall, _ in stamps] if bent is None else straightened(stamps, bent)
-
-
-def _stamp(line: str, zero: datetime | None) -> tuple[int | None, int | None]:
-    """What the wall clock and the monotonic clock of the node said, in nanoseconds."""
-    if zero is None or (moment := wall_time(line)) is None:
-        return None, None
-    mono = _MONO.match(line)
-    wall_ns = round((moment - zero).total_seconds() * 1e9)
-    return wall_ns, int(mono[1]) * 1_000_000 if mono else None
-
-
-_MONO: Final = re.compile(r"\S+ mono_ms=(\d{1,18}) ")
-_STAMP = re.compile(
-    r"\D{0,20}(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(?:[.,](\d{1,6})\d*)?\s?(Z|[+-]\d\d:?\d\d)?"
-)
-
-
-def begins_with_time(text: str) -> bool:
-    """Whether a line says by itself when it was written."""
-    return wall_time(text) is not None
-
-
-def wall_time(text: str) -> datetime | None:
-    """Return the time that `text` begins with; UTC unless it says otherwise."""
-    found = _STAMP.match(text)
-    if found is None:
-        return None
-    day, clock, fraction, zone = found.groups()
-    try:
-        moment = datetime.fromisoformat(f"{day}T{clock}.{(fraction or '0'):0<6}{zone or 'Z'}")
-    except ValueError:
-        return None
-    return moment.astimezone(UTC)
 
 
 def _read_bytes(path: Path, notices: list[str], otherwise: str) -> bytes | None:

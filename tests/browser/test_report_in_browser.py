@@ -9,9 +9,11 @@ from playwright.sync_api import Browser, BrowserContext, FloatRect, Page, expect
 from tests.browser.reading import colours, opened, picture, place, settle, timeline
 from tests.control.report.report_runs import HOSTILE, RECHECK, RERUN, make_run
 
+import labrys
 from labrys.control.report.page import write_report
 from labrys.control.store.files.resources import RESOURCES, Usage
 from labrys.control.store.files.samples import append_sample
+from labrys.control.store.files.transcript import TRANSCRIPT, Request, Transcript
 
 STALE_READ = 2409
 """Index of the read that fits nowhere, in the run of 1,200 operations and five more."""
@@ -234,6 +236,27 @@ def test_the_filter_counts_what_matches(page: Page, report: str, words: str, cou
     page.keyboard.insert_text(words[3:])
     expect(page.locator("#timeline")).to_contain_text(count)
     assert picture(page) != before
+
+
+def test_the_filter_is_the_same_as_in_the_terminal(page: Page, report: str) -> None:
+    opened(page, report)
+    run = Path(report.removeprefix("file://")).parent
+    for terms in (
+        *("duration:>20ms", "duration<=0.02 f:cas", "-duration:>=1s", "outcome:fail,open"),
+        *("value:115", "value:null", "-node:n3 thread:2", "error:timeout", "op:2409", "WRITE"),
+    ):
+        page.get_by_label("filter operations").fill(terms)
+        expected = len(labrys.table(run, f"kind:op {terms}"))
+        assert page.evaluate("labrys.matching") == expected > 0, terms
+
+
+def test_a_finding_has_the_requests_and_responses(page: Page, tmp_path: Path) -> None:
+    run = make_run(tmp_path / "run")
+    requests = {STALE_READ: [Request(0, "n1", 80, "", f"HTTP 200\n{HOSTILE}", "GET", "/k7")]}
+    (run / TRANSCRIPT).write_bytes(msgspec.json.encode(Transcript(requests=requests)))
+    opened(page, write_report(run).as_uri())
+    expect(page.locator(".exchanges")).to_contain_text("GET /k7")
+    assert page.locator(".exchanges pre").last.text_content() == f"HTTP 200\n{HOSTILE}"
 
 
 def test_lanes_are_grouped_anew(page: Page, report: str) -> None:

@@ -1,5 +1,6 @@
 """Takes events in batches just as they were written, as long as that is all there is to them."""
 
+from collections import deque
 from collections.abc import Iterator
 from copy import copy
 from itertools import chain
@@ -9,7 +10,9 @@ from labrys.checkers.formats.event import KeyNames
 from labrys.checkers.formats.event_lines import EventFile
 from labrys.checkers.formats.keyed import is_keyed, plainly_split
 from labrys.checkers.formats.order import numbers_for_names
+from labrys.checkers.formats.read import AUTO, detect
 from labrys.checkers.history import HistoryError, Operation, Pairing, as_completed
+from labrys.checkers.long.pairing import numbered
 from labrys.checkers.long.register import Unfit
 from labrys.checkers.op import Op
 
@@ -21,6 +24,14 @@ def operations_in(file: EventFile, pairing: Pairing) -> Iterator[list[Operation]
     for batch in _with_keys(file):
         yield paired(pairing, batch)
         assert_normal(pairing)
+
+
+def events_in(file: EventFile) -> Iterator[Op]:
+    """Return the numbered events of a file. Raises Unfit at once, having read it to its end."""
+    if file.form == AUTO:
+        file.form = detect(file.path)
+    deque(operations_in(file, Pairing()), maxlen=0)
+    return numbered(chain.from_iterable(_with_keys(file)))
 
 
 def _with_keys(file: EventFile) -> Iterator[list[Op]]:

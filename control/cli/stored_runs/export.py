@@ -2,8 +2,10 @@
 
 import re
 import shlex
-from collections.abc import Iterable, Iterator
+import sys
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
+from itertools import chain, islice
 from pathlib import Path
 from typing import Final
 
@@ -16,10 +18,14 @@ from labrys.checkers.history import HistoryError
 from labrys.checkers.long.events import Events, events_of
 from labrys.checkers.long.search import of_keys
 from labrys.control.base.stored_file import assert_no_link_in_run
+from labrys.control.cli.stored_runs.history import filter_of
+from labrys.control.cli.stored_runs.subject import Subject
 from labrys.control.errors import MachineError, UsageError
 from labrys.control.judging.offline.file_run import HistoryFile
 from labrys.control.report.bug_report.document import bug_report, report_of
 from labrys.control.report.page import file_page, report_page
+from labrys.control.report.table.export import WRITERS
+from labrys.control.report.table.query import selected
 from labrys.control.report.trace import trace
 from labrys.control.scenario.stored import unchecked_spec_of
 from labrys.control.store.run_directory import RunDirectory, find_run, is_stream, write_pieces
@@ -37,20 +43,31 @@ def export_run(
     output: Path | None,
     as_json: bool,
     file: HistoryFile | None = None,
+    query: str | None = None,
 ) -> None:
     """Write a run or file in one of `FORMATS` to `output`, or to standard output without one."""
     if as_json and output is None:
         raise UsageError("--json: its output would mix with the exported run; add --output FILE")
     if key is not None and form != "edn":
         raise UsageError("--key: requires --format edn; the other formats show all keys")
-    if file is None:
-        run = find_run(reference, runs_dir)
-        source = run.path
-        content = _edn(run, key) if form == "edn" else [_CONTENT[form](run)]
+    if query is not None and form not in WRITERS:
+        raise UsageError(f"--filter: requires one of the formats {', '.join(WRITERS)}")
+    if form == "sqlite" and output is None and sys.stdout.isatty():
+        raise UsageError("--format sqlite: a database is not text; add --output FILE")
+    run = None if file else find_run(reference, runs_dir)
+    names = file.names if file else []
+    source = run.path if run else Path(names[0])
+    if output is not None and output.resolve() in {Path(one).resolve() for one in names}:
+        raise UsageError(f"--output {output}: this would overwrite the history file itself")
+    content: Iterable[bytes]
+    if form in WRITERS:
+        rows = selected(Subject(reference, runs_dir, file).source, filter_of(query))
+        first = [*islice(rows, 1)]  # An unreadable history leaves no partial output.
+        content = WRITERS[form](chain(first, rows))
+    elif run is not None:
+        content = _edn(run, key) if form == "edn" else _CONTENT[form](run)
     else:
-        run, source = None, Path(file.names[0])
-        if output is not None and output.resolve() in {Path(one).resolve() for one in file.names}:
-            raise UsageError(f"--output {output}: this would overwrite the history file itself")
+        assert file is not None, "it is no run"
         content = _file_content(file, form, key)
     if output is None:
         for piece in content:
@@ -83,7 +100,7 @@ def _file_content(file: HistoryFile, form: str, key: str | None) -> Iterable[byt
     if form == "edn":
         return [*_as_edn(events_of(file.history()), file.name, key)]
     if form == "trace":
-        return [msgspec.json.encode(trace(file.as_run())) + b"\n"]
+        return trace(file.as_run())
     if form == "markdown":
         return [report_of(file.as_run()).encode()]
     return [file_page(file.as_run()).encode()]
@@ -115,7 +132,8 @@ def _as_edn(
     try:
         if key is not None and not any(op.is_client for op in of_keys(events.batches, [key])):
             raise UsageError(f"--key {key}: {path} has no operation on this key")
-        ops = iter(events) if key is None else of_keys(events.batches, [key], with_nemesis=True)
+        every = chain.from_iterable(events.batches())
+        ops = every if key is None else of_keys(events.batches, [key], with_nemesis=True)
         for lines in in_batches(jepsen_lines(ops, key=key), _PIECE_LINES):
             text, comment = (
                 "".join(f"{line}\n" for line in lines).replace("\n", f"{comment}\n", 1),
@@ -128,19 +146,11 @@ def _as_edn(
         raise UsageError(f"{path}: a value is nested too deeply") from error
 
 
-def _trace(run: RunDirectory) -> bytes:
-    return msgspec.json.encode(trace(read_run(run.path))) + b"\n"
-
-
-def _html(run: RunDirectory) -> bytes:
-    return report_page(run.path).encode()
-
-
-def _markdown(run: RunDirectory) -> bytes:
-    return bug_report(run.path).encode()
-
-
-_CONTENT: Final = {"trace": _trace, "html": _html, "markdown": _markdown}
+_CONTENT: Final[dict[str, Callable[[RunDirectory], Iterable[bytes]]]] = {
+    "trace": lambda run: trace(read_run(run.path)),
+    "html": lambda run: [report_page(run.path).encode()],
+    "markdown": lambda run: [bug_report(run.path).encode()],
+}
 
 
 def _recheck(run: RunDirectory, output: Path, key: str | None) -> str:

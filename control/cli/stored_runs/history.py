@@ -1,65 +1,82 @@
-"""`labrys history`: prints the operations of a run or a file."""
+"""`labrys history`: prints the table of a run or a file."""
 
-from pathlib import Path
-from typing import Any
+from itertools import islice
+from typing import Final, NamedTuple
 
 import click
-import msgspec
 
-from labrys.checkers.formats.streaming.spool import in_batches
-from labrys.checkers.history import History, HistoryError, encode_op, read_history
-from labrys.checkers.long.events import events_of
-from labrys.checkers.long.long_history import LongHistory, is_long
-from labrys.control.cli.stored_runs.history_filter import filtered, with_partner
-from labrys.control.errors import UsageError
-from labrys.control.report.terminal import text
-from labrys.control.store.run_directory import find_run
+from labrys.control.report.table.filter import Condition, parse_filter
+from labrys.control.report.table.query import Scope, Source, selected
+from labrys.control.report.terminal.table_text import table_lines
 
-_ALIGNED_EVENTS = 20_000
-"""This many events are printed at a time, with the same column widths."""
+AROUND_S: Final = 0.5
+_ALIGNED_ROWS: Final = 10_000
+"""This many rows are printed at a time, with the same column widths."""
 
 
-def print_history(reference: str, runs_dir: Path, *, as_json: bool, **filters: Any) -> None:
-    """Print the ops of a run that pass all filters, one line each."""
-    run = find_run(reference, runs_dir)
-    history = run.read(lambda path: LongHistory(path) if is_long(path) else read_history(path))
-    try:
-        print_ops(history, run.history, as_json=as_json, **filters)
-    except HistoryError as error:
-        raise UsageError(str(error)) from error
+class Wanted(NamedTuple):
+    """The flags of the command."""
+
+    query: str | None = None
+    key: str | None = None
+    process: str | None = None
+    f: str | None = None
+    op_type: str | None = None
+    node: str | None = None
+    from_s: float | None = None
+    to_s: float | None = None
+    around: int | float | None = None
+    """The index of an event, or a moment in seconds."""
+
+    def near(self, moment_s: float) -> "Wanted":
+        """Return the same within the period around a moment."""
+        from_s, to_s = moment_s - AROUND_S, moment_s + AROUND_S
+        return self._replace(
+            from_s=from_s if self.from_s is None else max(from_s, self.from_s),
+            to_s=to_s if self.to_s is None else min(to_s, self.to_s),
+        )
 
 
-def print_ops(
-    history: History | LongHistory,
-    path: Path | str,
-    *,
-    as_json: bool,
-    digits: int = 6,
-    **filters: Any,
-) -> None:
-    """Print the ops of the history from `path` that pass all filters, one line each."""
-    if not (count := len(events := events_of(history))):
-        click.echo(f"{path} contains no operations", err=True)
-        return
-    numbers = history.readings.get("clients", {}) if isinstance(history, History) else {}
-    names = {number: name for name, number in numbers.items()}
-    filters["process"] = str(numbers.get(filters["process"], "")) or filters["process"]
-    named = {} if filters["around"] is None else with_partner(events, filters["around"])
-    filters["around"] = named.get(filters["around"])
-    has_printed = False
-    for ops in in_batches(filtered(events, **filters), _ALIGNED_EVENTS):
-        if as_json:
-            click.echo(b"\n".join(map(encode_op, ops)))
-        else:
-            as_written = (
-                msgspec.structs.replace(op, process=names.get(op.process, op.process)) for op in ops
-            )
-            header, *lines = text.op_lines(as_written, digits=digits)
-            marked = [
-                f">{line[1:]}" if op.index in named else line
-                for op, line in zip(ops, lines, strict=True)
-            ]
-            click.echo("\n".join(marked if has_printed else [header, *marked]))
+def filter_of(query: str | None) -> Condition:
+    """Return the condition of `--filter`, and warn of unknown fields. Raises UsageError."""
+    condition = parse_filter(query or "")
+    for note in condition.notes():
+        click.echo(f"note: {note}", err=True)
+    return condition
+
+
+def print_table(source: Source, wanted: Wanted, around_s: float | None) -> None:
+    """Print the rows that pass all filters. `around_s` is the time of `--around`, if known."""
+    wanted = wanted if around_s is None else wanted.near(around_s)
+    condition = _with_flags(filter_of(wanted.query), wanted)
+    has_logs = wanted.around is not None or "kind" in condition.fields
+    if not has_logs:
+        condition = condition.and_(
+            "kind != 'log'" if wanted.process else "kind NOT IN ('log', 'nemesis')"
+        )
+    scope = Scope(has_logs, wanted.key, wanted.from_s, wanted.to_s)
+    rows = selected(source, condition, scope, keeps=bool(wanted.query))
+    marked, has_printed = wanted.around if isinstance(wanted.around, int) else None, False
+    while batch := [*islice(rows, _ALIGNED_ROWS)]:
+        lines = table_lines(batch, marked, is_detailed="op" in condition.fields)
+        click.echo("\n".join(islice(lines, has_printed, None)))
         has_printed = True
     if not has_printed:
-        click.echo(f"none of the {count} events in {path} matches", err=True)
+        click.echo(
+            f"nothing in {source.name} matches"
+            if wanted != Wanted()
+            else f"{source.name} contains no operations",
+            err=True,
+        )
+
+
+def _with_flags(condition: Condition, wanted: Wanted) -> Condition:
+    outcome = ("kind", "op") if wanted.op_type == "invoke" else ("outcome", wanted.op_type)
+    fields = {"key": wanted.key, "process": wanted.process, "f": wanted.f, "node": wanted.node}
+    for field, word in (*fields.items(), outcome):
+        if word is not None:
+            condition = condition.having(field, [word])
+    if wanted.from_s is not None:  # A fault that was never undone lasts.
+        sql = "ifnull(end_s, start_s) >= ? OR (kind = 'fault' AND op IS NULL AND end_s IS NULL)"
+        condition = condition.and_(sql, wanted.from_s)
+    return condition if wanted.to_s is None else condition.and_("start_s <= ?", wanted.to_s)

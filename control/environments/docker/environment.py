@@ -151,6 +151,11 @@ class ContainerNodes:
         with self._gate.passed(node):
             return output(node, script, timeout_s, shell.run(script, timeout_s))
 
+    def new_lines(self, node: str, path: str) -> list[tuple[float, int]]:
+        """See `Shell`."""
+        with self._gate.passed(node):
+            return self._shells[node].new_lines(path) if node in self._shells else []
+
     def upload(self, node: str, files: Mapping[str, bytes]) -> None:
         """Upload files to the container, by path below `home(node)`."""
         try:

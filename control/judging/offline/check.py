@@ -318,9 +318,9 @@ def _judged_again(
     from labrys.control.migrations.results import counted_operations
     from labrys.control.nemesis.ledger import read_ledger, read_losses
     from labrys.control.store.files.log_files import read_log_files
+    from labrys.control.store.files.log_times import wall_time
     from labrys.control.store.files.long_logs import logs_with_progress
     from labrys.control.store.files.roles import read_roles
-    from labrys.control.store.run_files import wall_time
 
     scenario = stored_scenario(spec, results)
     main = judge.main_checker(scenario, results.model)

@@ -98,6 +98,7 @@ function anomalyBody(anomaly, place) {
     isOnTop ? null : anomalyPicture(anomaly),
     levelsLine(anomaly),
     aloneTable(anomaly), // the proof that needs nothing else comes first
+    exchangeTable(anomaly),
     anomaly.ways.length ? wayView(anomaly, place) : null,
     anomaly.cycle ? cycleNotes(anomaly) : null,
     anomaly.facts.length ? factTable(anomaly) : null,
@@ -167,3 +168,15 @@ function aloneTable(anomaly) {
       mono(app.ops.label[row]), el("td", { class: "soft" }, core.has(row) ? "conflicts" : "wrote the value that was read"), right(app.ops.index[row]), right(app.ops.process[row]), opNode(row) ?? "",
       right(seconds(app.ops.call[row])), right(app.ops.took[row] < 0 ? "–" : seconds(app.ops.ret[row]))]))));
 }
+
+/** What was sent and answered in the operations of an anomaly, as far as the run has kept it. */
+function exchangeTable(anomaly) {
+  const named = [...anomaly.alone, ...anomaly.core, ...[anomaly.witness, anomaly.facts, anomaly.cycle?.txns ?? []].flat().map((one) => one.op)];
+  const rows = [...new Set(named)].filter((row) => row != null && exchangeOf(row)).sort((one, other) => one - other);
+  if (!rows.length) return null;
+  return el("div", { class: "exchanges" }, el("h3", {}, "Requests and responses"),
+    table(["operation", "#op", "node", "request", "response"], rows.map((row) => opRow(row, [
+      mono(app.ops.label[row]), right(app.ops.index[row]), opNode(row) ?? "", ...exchangeOf(row).map((text) => el("td", {}, el("pre", {}, text)))]))));
+}
+
+const exchangeOf = (row) => app.data.exchanges[app.ops.index[row]];

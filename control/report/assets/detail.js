@@ -62,6 +62,7 @@ function detailPanel(box) {
         ["op", ops.index[row] + (ops.ret_index[row] < 0 ? "" : `–${ops.ret_index[row]}`)], ["process", ops.process[row]], ["node", opNode(row)],
         ["key", opKey(row)], ["invoked with", ops.value[row]], ["returned", ops.result[row]], ["error", ops.error[row]],
         ["invoked", seconds(ops.call[row], 6)], ["completed", ops.took[row] < 0 ? "never" : seconds(ops.ret[row], 6)], ["took", duration(ops.took[row])],
+        ["request", exchangeOf(row)?.[0]], ["response", exchangeOf(row)?.[1]],
         ["during", during.map((fault) => `${fault.kind} ${fault.targets.join(",")}`).join("; ") || null], ["rejected", reasons.join("; ") || null]]));
   }, "hover");
   return box;

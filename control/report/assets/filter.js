@@ -1,5 +1,8 @@
-// The filter: `key:k7 outcome:fail,info -node:n3 value:4 text`. All parts must hold; a comma means
-// any of them, a minus in front means none.
+// The filter: `key:k7 outcome:fail,info -node:n3 duration:>1s text`. All parts must hold; a comma
+// means any of them, a minus in front means none. `table/filter.py` is the same for the terminal.
+
+const DURATION = /^([<>]=?)(\d+\.?\d*|\.\d+)(us|µs|ms|s|min)?$/;
+const UNIT_US = { us: 1, µs: 1, ms: 1e3, s: 1e6, min: 6e7 };
 
 function filterFields() {
   const ops = app.ops;
@@ -16,7 +19,16 @@ function filterFields() {
     op: (i, wanted) => wanted.has(String(ops.index[i])) || wanted.has(String(ops.ret_index[i])),
     value: (i, wanted) => holdsValue(ops.value[i], wanted) || (ops.result[i] !== null && holdsValue(ops.result[i], wanted)),
     error: (i, wanted) => ops.error[i] !== null && wanted.has(ops.error[i].split(":")[0]),
+    duration: (i, wanted) => ops.took[i] >= 0 && [...wanted].some((bound) => isWithin(ops.took[i], bound)),
+    kind: (i, wanted) => wanted.has("op"),
   };
+}
+
+/** Whether a duration meets a bound such as `>1.5s`. */
+function isWithin(us, bound) {
+  const [, sign, number, unit] = DURATION.exec(bound);
+  const limit = Math.round(number * UNIT_US[unit ?? "s"]);
+  return us === limit ? sign.endsWith("=") : us > limit === sign.startsWith(">");
 }
 
 /** Whether a value is one of `wanted`, or holds one: `4` is in `[3,4]`, but not in `41`. */
@@ -32,7 +44,7 @@ function compile(query) {
   let note = "";
   for (const whole of query.match(/(?:[^\s"]|"[^"]*")+/g) || []) {
     const isNot = whole.length > 1 && whole.startsWith("-");
-    const token = isNot ? whole.slice(1) : whole;
+    const token = (isNot ? whole.slice(1) : whole).replace(/^duration(?=[<>])/, "duration:");
     const colon = token.indexOf(":");
     const name = token.slice(0, colon);
     let test;
@@ -40,12 +52,16 @@ function compile(query) {
       const words = token.slice(colon + 1).match(/(?:[^,"]|"[^"]*")+/g) || [];
       const wanted = new Set(words.map((word) => word.replaceAll('"', "")));
       if (!wanted.size) continue; // still being typed
+      if (name === "duration" && ![...wanted].every((bound) => DURATION.test(bound))) {
+        note = "write a duration as duration:>1s or duration:<5ms";
+        continue;
+      }
       test = (i) => fields[name](i, wanted);
     } else {
       if (colon > 0) note = `there is no field "${name}": ${Object.keys(fields).join(", ")}; searching for it as text`;
       const text = token.replaceAll('"', "").toLowerCase();
       test = (i) =>
-        `${ops.label[i]} ${ops.value[i]} ${ops.result[i] ?? ""} ${ops.error[i] ?? ""} ${opKey(i) ?? ""}`
+        `${ops.f_names[ops.f[i]]} ${ops.label[i]} ${ops.value[i]} ${ops.result[i] ?? ""} ${ops.error[i] ?? ""} ${opKey(i) ?? ""}`
           .toLowerCase().includes(text);
     }
     tests.push(isNot ? (i) => !test(i) : test);
@@ -92,8 +108,8 @@ function filterControls() {
   if (app.ops.keys.length) groups.key = "key";
   if (app.ops.nodes.length) groups.node = "node";
   return el("div", { class: "row no-print", role: "search" },
-    el("input", { id: "filter", type: "search", placeholder: "key:k7 outcome:fail,info f:cas value:4 -node:n3 text",
-      "aria-label": "filter operations by key, f, outcome, value, process, thread, node, op, error or text",
+    el("input", { id: "filter", type: "search", placeholder: "key:k7 outcome:fail,info f:cas duration:>1s -node:n3 text",
+      "aria-label": "filter operations by key, f, outcome, value, process, thread, node, op, error, duration or text",
       spellcheck: "false", autocomplete: "off", oninput: (event) => setQuery(event.target.value),
       onkeydown: (event) => { if (event.key === "Escape") document.getElementById("strips").focus(); } }),
     el("span", { class: "row", role: "group", "aria-label": "lanes" },

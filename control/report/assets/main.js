@@ -47,14 +47,14 @@ function proofEnd(anomaly) {
   return moments.length > 2 && moments.at(-2) > moments[0] ? moments.at(-1) : anomaly.end;
 }
 
-/** Widen the view to the interrupted calls of an anomaly, and to the last fault if it shows none. */
+/** Widen the view to the interrupted calls of an anomaly, and to the beginning of the last fault before it. */
 function includeFault(anomaly) {
   const { from, to } = app.view;
   const interrupted = anomaly.witness.filter((one) => one.op !== null && app.ops.outcome[one.op] >= OUTCOMES.indexOf("info"));
   let start = Math.min(from, ...interrupted.map((one) => app.ops.call[one.op]));
   const spans = app.data.faults.filter((fault) => fault.applied !== null && fault.applied <= anomaly.end && fault.bit !== false).map(faultSpan);
   const last = spans.sort((one, other) => one[1] - other[1]).at(-1);
-  if (last && last[1] < start) start = last[0];
+  if (last) start = Math.min(start, last[0]);
   const margin = (to - start) * 0.08;
   if (start < from) setView(start - margin, to + margin, axisStart());
 }

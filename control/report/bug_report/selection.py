@@ -20,9 +20,10 @@ from labrys.checkers.verdict import Finding, Verdict
 from labrys.control.base.secrets.masking import with_strings
 from labrys.control.base.transcript.probes import is_logged_probe
 from labrys.control.environments.backends import backend_of
+from labrys.control.store.files.log_times import wall_time
 from labrys.control.store.results import Results
 from labrys.control.store.run_directory import RunDirectory
-from labrys.control.store.run_files import RunFiles, wall_time
+from labrys.control.store.run_files import RunFiles
 
 _OPERATIONS_MAX: Final = 20
 _FAULTS_MAX: Final = 10

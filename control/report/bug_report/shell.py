@@ -9,7 +9,7 @@ from labrys.control.report.bug_report.machines import Namespaces
 from labrys.control.report.bug_report.markup import fenced
 from labrys.control.store.files.transcript import Node, Request
 
-_ADDRESS: Final = re.compile(r"(?<![\w.])\d+\.\d+\.\d+\.\d+(?![\w.])")
+_ADDRESS: Final = re.compile(r"(?:(?<![\w.])|(?<=%[0-9A-Fa-f]{2}))\d+\.\d+\.\d+\.\d+(?!\w|\.\w)")
 _HEADER_NAME: Final = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)
 _PYTHON: Final = re.compile(r"/\S*/bin/python[\d.]*")
 
@@ -51,8 +51,8 @@ class Shell:
     def curl(self, request: Request) -> str:
         """Return a line that sends the same method, target, headers and body."""
         url = f"http://{self.addresses.get(request.host, '127.0.0.1')}:{request.port}"
-        url += "/" + request.target.removeprefix("/")
-        body = request.body.encode("latin-1", errors="replace")
+        url += "/" + self.with_addresses(request.target).removeprefix("/")
+        body = self.with_addresses(request.body).encode("latin-1", errors="replace")
         words = ["curl", "-i"]
         if request.method == "HEAD":
             words.append("--head")
@@ -64,7 +64,7 @@ class Shell:
             words += ["--user", request.login]
         for name, value in request.headers:
             if _HEADER_NAME.fullmatch(name):  # After an @, curl would read a file.
-                words += ["-H", f"{name}: {value}" if value else f"{name};"]
+                words += ["-H", f"{name}: {self.with_addresses(value)}" if value else f"{name};"]
         if not body:
             has_length = request.method in ("POST", "PUT", "PATCH")
             return shlex.join([*words, *["-H", "Content-Length: 0"] * has_length])
@@ -89,10 +89,11 @@ class Shell:
             if any(each.is_cut for each in http):
                 yield "The body of this request was not recorded completely."
             if any(each.response for each in http):
-                yield fenced("\n".join(each.response or "(no response)" for each in http))
+                responses = "\n".join(each.response or "(no response)" for each in http)
+                yield fenced(self.with_addresses(responses))
         if others := [each for each in requests if not each.method]:
             pairs = (f"> {each.body}\n< {each.response or '(no response)'}" for each in others)
-            yield fenced("\n".join(pairs))
+            yield fenced(self.with_addresses("\n".join(pairs)))
 
 
 def _for_printf(data: bytes) -> str:

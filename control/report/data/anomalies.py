@@ -7,14 +7,18 @@ are one story told ten times, so the shortest one comes first and the others are
 import shlex
 from collections import Counter
 from collections.abc import Hashable, Mapping, Sequence
+from itertools import islice
 from typing import Any, Final
 
 import msgspec
 
 from labrys.checkers.catalogue import names
 from labrys.checkers.history import encode_op
+from labrys.checkers.long.events import Events
+from labrys.checkers.long.search import with_partners
+from labrys.checkers.op import Op
 from labrys.checkers.support.ranking import ranked_findings
-from labrys.checkers.verdict import Finding
+from labrys.checkers.verdict import CheckResult, Finding
 from labrys.control.report.anomaly import Anomaly, Cycle, Fact
 from labrys.control.report.data import witness as _witness
 from labrys.control.report.data.cycle import cycle, levels
@@ -31,6 +35,7 @@ PAST_STEPS: Final = 6
 """Steps before an anomaly that are shown with it, as its past."""
 WINDOW_OPS_MAX: Final = 200
 """Operations listed for one anomaly."""
+_NEAR_EVENTS: Final = 20_000
 
 
 class Told(msgspec.Struct, frozen=True):
@@ -92,6 +97,25 @@ def named_indices(finding: Finding) -> list[int]:
         *integers(events),
         *(index for index, _ in refused(data)),
     ]
+
+
+def events_of_findings(events: Events, checkers: Mapping[str, CheckResult]) -> list[Op]:
+    """Return the few events of a long history from which `explained` can tell its findings."""
+    indices: set[int] = set()
+    for _, finding in ranked_findings(checkers)[:ANOMALIES_MAX]:
+        indices |= {*named_indices(finding), *integers([finding.moment])}
+        for way in (finding.data, *finding.data.get("others", ())):
+            indices |= {*integers(way.get("prefix"))}
+            indices |= {
+                *integers([one.get("op") for place in way.get("next", ()) for one in place])
+            }
+        if window := integers(finding.data.get("window")):
+            since = min([*window, *integers(finding.data.get("prefix"))[-PAST_STEPS:]])
+            start = max(since, max(window) - _NEAR_EVENTS)
+            near = islice(events.since(start), max(window) - start + 1)
+            indices |= {op.index for op in near if op.key == finding.key and op.is_client}
+    found = {op.index: op for op in (*events.phases.marks, *with_partners(events.batches, indices))}
+    return [found[index] for index in sorted(found)]
 
 
 def _rows_by_key(drawn: Sequence[Operation]) -> dict[str | None, list[int]]:

@@ -9,7 +9,7 @@ from labrys.control.report.data.linearizations import integers
 from labrys.control.report.data.logs import line_at
 from labrys.control.report.data.operations import OUTCOME_NAMES, Operation, Timeline
 from labrys.control.report.schema import OK, OPEN
-from labrys.control.store.run_files import NodeLog
+from labrys.control.store.timed_logs import NodeLog
 
 
 def facts(

@@ -1,32 +1,19 @@
 """How long the operations of a run took."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable
 
 from labrys.checkers.run.quantiles import SHARES, Sample
 from labrys.control.report.data.batches import Batch
-from labrys.control.report.data.operations import Operation
 from labrys.control.report.schema import Latency
 
 
-def latencies(operations: Iterable[Operation]) -> list[Latency]:
-    """Return counts and quantiles of ok operations by function, in order of first use."""
-    found = Latencies()
-    for operation in operations:
-        found.see(operation)
-    return found.told()
-
-
 class Latencies:
-    """Takes operations one by one."""
+    """Counts and quantiles of ok operations by function, in order of first use."""
 
     def __init__(self) -> None:
         self._took: defaultdict[str, Sample] = defaultdict(Sample)
         self._others: Counter[tuple[str, str]] = Counter()
         """The operations that did not succeed, by function and outcome."""
-
-    def see(self, operation: Operation) -> None:
-        self.add(Batch([operation]))
 
     def add(self, batch: Batch) -> None:
         samples = self._took

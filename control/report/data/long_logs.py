@@ -6,8 +6,9 @@ from contextlib import suppress
 from typing import Final
 
 from labrys.checkers.logs.raftkv_lines import raftkv_says
-from labrys.control.store.files.log_times import bends
-from labrys.control.store.run_files import LOG_LINE_CHARS_MAX, NodeLog, RunFiles, line_times
+from labrys.control.store.files.log_times import bends, line_times
+from labrys.control.store.run_files import RunFiles
+from labrys.control.store.timed_logs import LOG_LINE_CHARS_MAX, NodeLog
 
 _CHANGE: Final = re.compile(r" (?:role=|event=(?:boot|stop|fatal|snapshot|installed) )")
 _INDEXES_MAX: Final = 1_000

@@ -70,9 +70,7 @@ class Timeline:
     def __init__(self, ops: Iterable[Op]) -> None:
         ops = ops if isinstance(ops, Sequence) else list(ops)
         pairing = Pairing(ops)
-        self.operations = sorted(pairing, key=lambda operation: operation.invoke.time)
-        if _are_calls(self.operations):
-            self.operations = [Operation(o.invoke, o.completion, True) for o in self.operations]
+        self.operations = with_calls_marked(sorted(pairing, key=lambda one: one.invoke.time))
         self.unmatched = pairing.unmatched
         self.by_index: dict[int, Operation] = {}
         for operation in self.operations:
@@ -111,11 +109,14 @@ class Timeline:
         return (min(moments), max(moments)) if moments else None
 
 
-def _are_calls(operations: Sequence[Operation]) -> bool:
-    """Whether the operations have the form in which the calls of marked methods are recorded."""
+def with_calls_marked(operations: list[Operation]) -> list[Operation]:
+    """Set `is_call` if the operations have the form of the calls of marked methods."""
     results = (is_result(each.result) for each in operations if each.outcome == OK)
     has_arguments = (isinstance(each.invoke.value, dict) for each in operations)
-    return next(results, False) and all(results) and all(has_arguments)
+    are_calls = next(results, False) and all(results) and all(has_arguments)
+    return (
+        [Operation(o.invoke, o.completion, True) for o in operations] if are_calls else operations
+    )
 
 
 class Pairing:

@@ -6,7 +6,7 @@ from typing import Final
 
 import msgspec
 
-from labrys.control.store.run_files import NodeLog
+from labrys.control.store.timed_logs import NodeLog
 
 _ROLE: Final = re.compile(r" role=(\S+) term=(\d{1,18}) ")
 """A blank ends the term: that of a torn line may be only the beginning of it."""

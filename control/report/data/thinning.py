@@ -44,29 +44,6 @@ class Kept(msgspec.Struct, frozen=True):
     """One in so many is kept where nothing asks for more; 1: nothing is left out."""
 
 
-def kept(timeline: Timeline, checkers: Mapping[str, CheckResult]) -> Kept:
-    """Choose the operations that a page holds, without regard to faults."""
-    operations = timeline.operations
-    if len(operations) <= OPS_WHOLE_MAX:
-        return Kept(operations, 1)
-    return thinned(operations, checkers, (), Totals(0, ()), OPS_SAMPLED)
-
-
-def thinned(
-    operations: Iterable[Operation],
-    checkers: Mapping[str, CheckResult],
-    faults: Sequence[FaultData],
-    totals: Totals,
-    sampled_max: int,
-) -> Kept:
-    """Choose among very many operations, which are gone through twice, and let `totals` see all.
-
-    About `sampled_max` are left where nothing asks for more.
-    """
-    stride = max(1, sum(1 for _ in operations) // sampled_max)
-    return in_one_pass(operations, checkers, faults, totals, stride)
-
-
 def in_one_pass(
     operations: Iterable[Paired],
     checkers: Mapping[str, CheckResult],

@@ -8,7 +8,6 @@ from typing import Final
 
 from labrys.control.report.data.batches import Batch
 from labrys.control.report.data.latencies import Latencies
-from labrys.control.report.data.operations import Operation
 from labrys.control.report.data.seconds import BySecond
 from labrys.control.report.schema import Rate
 
@@ -29,10 +28,6 @@ class Totals:
         self.seconds = BySecond(end_us)
         self.latencies = Latencies()
         self.recovered = _Recoveries(undone_us)
-
-    def see(self, operation: Operation) -> None:
-        """Take one more operation."""
-        self.add(Batch([operation]))
 
     def add(self, batch: Batch) -> None:
         self.count += len(batch.calls)

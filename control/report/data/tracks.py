@@ -14,7 +14,7 @@ import msgspec
 from labrys.checkers.logs.raftkv_lines import raftkv_says
 from labrys.control.report.data.roles import role_spans
 from labrys.control.report.schema import Clash, Mark, Reign, RoleData, Track
-from labrys.control.store.run_files import NodeLog
+from labrys.control.store.timed_logs import NodeLog
 
 _COMMIT: Final = re.compile(r" event=commit commit=(\d{1,18}) applied=(\d{1,18}) ")
 _STATE: Final = re.compile(r" event=state index=(\d{1,18}) ")

@@ -49,13 +49,9 @@ _COLOR: Final = {
     Verdict.UNKNOWN: "yellow",
     Verdict.ERROR: "magenta",
 }
-_OP_ROW: Final = "{:>8} {:>{time}} {:>8} {:<{node}} {:<6} {:<{f}} {:<{key}} {:<24} {}"
+_OP_ROW: Final = "{:>8} {:>13} {:>8} {:<4} {:<6} {:<8} {:<6} {:<24} {}"
 _OP_COLUMNS: Final = ("index", "time", "process", "node", "type", "f", "key", "value", "error")
-_OP_WIDTHS: Final = {"time": 13, "node": 4, "f": 8, "key": 6}
-"""The smallest widths of the columns that grow with their content."""
-_OP_WIDTH_MAX: Final = 40
-"""A longer cell shifts the rest of its own row instead of widening the column."""
-OP_HEADER: Final = _OP_ROW.format(*_OP_COLUMNS, **_OP_WIDTHS)
+OP_HEADER: Final = _OP_ROW.format(*_OP_COLUMNS)
 """The names of the columns that `op_line` prints."""
 
 
@@ -108,13 +104,14 @@ def run_json(run_dir: Path) -> dict[str, Any]:
 
 
 def _data_for_text(run: "RunFiles") -> "ReportData":
-    """Return the report's data. A long history is read only if it has findings to explain."""
+    """Return the report's data. Of a long history, only what explains its findings is read."""
+    from labrys.control.report.data.anomalies import events_of_findings
     from labrys.control.report.data.build import report_data
     from labrys.control.report.data.resources import with_resources
     from labrys.control.store.files.resources import read_usage
 
-    if run.results.verdict is Verdict.VALID and not isinstance(run.ops, Sequence):
-        run = msgspec.structs.replace(run, ops=())
+    if not isinstance(run.ops, Sequence):
+        run = msgspec.structs.replace(run, ops=events_of_findings(run.ops, run.results.checkers))
     return with_resources(report_data(run), read_usage(run.path))
 
 
@@ -307,15 +304,11 @@ def note_lines(
             yield f"  ... {counted(more, 'more line')}, {rest}"
 
 
-def op_line(op: Op, *, digits: int = 6) -> str:
+def op_line(op: Op) -> str:
     """Return one event of a history in aligned columns; what is absent is a dash."""
-    return one_line(_OP_ROW.format(*_op_cells(op, digits), **_OP_WIDTHS))
-
-
-def _op_cells(op: Op, digits: int) -> tuple[str, ...]:
-    return (
+    cells = (
         str(op.index),
-        _time_text(op.time, digits),
+        "-" if op.time < 0 else date_text(op.time) or f"{op.time / 1e9:.6f}",
         str(op.process),
         "-" if op.node is None else str(op.node),
         op.type.value,
@@ -324,23 +317,7 @@ def _op_cells(op: Op, digits: int) -> tuple[str, ...]:
         value_text(op.value),
         "-" if op.error is None else error_text(op.error),
     )
-
-
-def _time_text(time_ns: int, digits: int) -> str:
-    if time_ns < 0:
-        return "-"
-    return date_text(time_ns) or f"{time_ns / 1e9:.{digits}f}"
-
-
-def op_lines(ops: Iterable[Op], *, digits: int = 6) -> Iterator[str]:
-    """Return a header and a line for each event, in columns that fit their content."""
-    rows = [_OP_COLUMNS, *(_op_cells(op, digits) for op in ops)]
-    widths = {}
-    for name, least in _OP_WIDTHS.items():
-        column = _OP_COLUMNS.index(name)
-        lengths = {least, *(len(row[column]) for row in rows)}
-        widths[name] = max(length for length in lengths if length <= _OP_WIDTH_MAX)
-    yield from (one_line(_OP_ROW.format(*row, **widths)) for row in rows)
+    return one_line(_OP_ROW.format(*cells))
 
 
 def verdict_word(verdict: Verdict | None) -> str:

@@ -36,6 +36,7 @@ from labrys.control.run.diagnostics.transcriber import Transcriber
 from labrys.control.run.final.patience import Patience
 from labrys.control.run.final.recovery import Recovery
 from labrys.control.run.heal.leftovers import remove_leftovers
+from labrys.control.run.logs.arrival_watch import ArrivalWatch
 from labrys.control.run.logs.crash_watch import CrashWatch
 from labrys.control.run.logs.log_files import LogFiles
 from labrys.control.run.stage import RealStage, make_stage
@@ -98,6 +99,7 @@ class Deployment:
         self._resources = ResourceWatch(stage, directory.path, lambda: self._ledger.active)
         self.transcriber = Transcriber(stage, scenario.spec, directory.path)
         self._mirror = Mirror(directory.path)
+        self._arrivals = ArrivalWatch(stage, directory.path)
         self._until_end = ExitStack()
         self._has_booted = False
         self._began_at = time.time()
@@ -188,6 +190,7 @@ class Deployment:
             if any(part._has_client_command() for part in parts_of(system)):
                 learn_inherited()
             self._mirror.begin()
+            self._arrivals.begin()
         self._log_files.begin(originals.folder_of(self._directory.path))
         if scenario.spec.capture_packets:
             self._capture.begin()
@@ -321,6 +324,7 @@ class Deployment:
         elif self.has_nodes:
             with step("stop the nodes"):
                 self.system.stop_all()
+        self._arrivals.end()
         if self.turn is not None:
             self.turn.end()
         if self.gates is not None:

@@ -17,6 +17,7 @@ from labrys.checkers.run.raft_log import Events
 from labrys.control.base.own_errors.watch import report_if_own
 from labrys.control.run.diagnostics.background import in_background
 from labrys.control.run.stage import Stage
+from labrys.control.store.files.log_times import wall_time
 from labrys.control.store.files.roles import (
     LEADER,
     RoleChange,
@@ -24,7 +25,6 @@ from labrys.control.store.files.roles import (
     forget_roles,
     read_roles,
 )
-from labrys.control.store.run_files import wall_time
 from labrys.control.systems.base import KnowsLeaders
 from labrys.control.systems.observed_leader import Logs
 from labrys.control.systems.registry import SIMULATED

@@ -6,8 +6,10 @@ beside it, tells better: a jump or a strobe of the wall clock leaves it alone, a
 skip bends it is in the ledger.
 """
 
+import re
 from bisect import bisect_right
 from collections.abc import Iterable, Sequence
+from datetime import UTC, datetime
 from typing import Final
 
 import msgspec
@@ -63,6 +65,45 @@ def bends(events: Iterable[FaultEvent], node: str) -> list[Bend] | None:
         elif plan.get("mode") == "skip" and isinstance(skip, int | float):
             found.append(Bend(starts[id_], ends.get(id_), skip=round(skip * 1e6)))
     return sorted(found, key=lambda bend: bend.start)
+
+
+def line_times(
+    lines: Sequence[str], zero: datetime | None, bent: list[Bend] | None
+) -> list[int | None]:
+    """Return when the lines of a log were written, in nanoseconds of the history; None: unknown.
+
+    `zero` is the wall time at time 0, and `bent` how faults bent the clocks of this node.
+    """
+    stamps = [_stamp(line, zero) for line in lines]
+    return [wall for wall, _ in stamps] if bent is None else straightened(stamps, bent)
+
+
+def _stamp(line: str, zero: datetime | None) -> tuple[int | None, int | None]:
+    """What the wall clock and the monotonic clock of the node said, in nanoseconds."""
+    if zero is None or (moment := wall_time(line)) is None:
+        return None, None
+    mono = _MONO.match(line)
+    wall_ns = round((moment - zero).total_seconds() * 1e9)
+    return wall_ns, int(mono[1]) * 1_000_000 if mono else None
+
+
+_MONO: Final = re.compile(r"\S+ mono_ms=(\d{1,18}) ")
+_STAMP = re.compile(
+    r"\D{0,20}(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(?:[.,](\d{1,6})\d*)?\s?(Z|[+-]\d\d:?\d\d)?"
+)
+
+
+def wall_time(text: str) -> datetime | None:
+    """Return the time that `text` begins with; UTC unless it says otherwise."""
+    found = _STAMP.match(text)
+    if found is None:
+        return None
+    day, clock, fraction, zone = found.groups()
+    try:
+        moment = datetime.fromisoformat(f"{day}T{clock}.{(fraction or '0'):0<6}{zone or 'Z'}")
+    except ValueError:
+        return None
+    return moment.astimezone(UTC)
 
 
 def straightened(

@@ -5,7 +5,6 @@ put into a folder, both below `~/.cache/labrys/packages`. It works for any user.
 """
 
 import json
-import os
 import platform
 import re
 import shutil
@@ -19,6 +18,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
+from labrys.control.base.cache import cache_folder
 from labrys.control.base.forking import kill_tree
 from labrys.control.base.terminal import status
 from labrys.control.errors import MachineError
@@ -42,8 +42,7 @@ def cache() -> Path:
     """Return the cache folder."""
     if cached_folder.of_host is not None:
         return Path(cached_folder.of_host())
-    base = os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache"
-    return Path(base, "labrys", "packages")
+    return cache_folder("packages")
 
 
 def debian(packages: Sequence[str], otherwise: str, *, with_dependencies: bool = False) -> Path:

@@ -15,6 +15,7 @@ EVENTS = [
     '{:process 1, :type :ok, :f :get, :key "x", :value "x 0 1 y"}',
     '{:type :fail, :f :write, :value 1, :process 4, :error [:timeout "after 5 s"]}',
     '{:type :info, :f :write, :value "ü", :process 5, :error "no \\"answer\\"", :node "n1"}',
+    '{:type :ok, :f :w2, :value ["5% of 10" 1.50 -0.25 12345678901234567890123], :process 10}',
 ]
 UNUSUAL = [
     '{:type :info, :f :start, :process :nemesis, :value {"n1" #{"n3" "n2"}}}',
@@ -25,6 +26,8 @@ UNUSUAL = [
     "{:type :ok :f :read :process 0 :value :read}",
     "{:type :ok, :f :read, :process 0, :value true, :time 1.5}",
     '{:type :ok, :f :read, :process 0, :value "read"}',
+    '{:type :ok, :f :read, :process 0, :value [1e5 12N 007 "\\u0041\\101" \\7 :7 #v2 3]}',
+    '{:type :ok, :f :read, :process 0, :value [:n1 "n1"]}',
     "",
 ]
 MARKS = [*'"\\;#:,()[]{}\n -+.50eNx', "#_", "#{", "nil", "\\u00e4", " 5 ", '" ', "::", "\u2003"]

@@ -185,3 +185,10 @@ def test_pieces_of_a_table_say_what_they_guessed() -> None:
     assert pairs("1,put,y,3,7,8\n")[1] == guesses
     assert pairs("1,put,y,3,7,8.5\n")[1] != guesses
     assert pairs("1,append,y,3,7,8\n")[1] != guesses
+
+
+@pytest.mark.parametrize(("value", "verdict"), [("2", "valid"), ("1", "invalid")])
+def test_requests_as_serde_writes_an_enum(value: str, verdict: str) -> None:
+    put = '{"client":1,"op":{"Put":{"key":"a","value":"%d"}},"result":"Ok","start":%d,"end":%d}\n'
+    get = '{"client":2,"op":{"Get":{"key":"a"}},"result":{"Value":"%s"},"start":5,"end":6}\n'
+    assert judge_text(put % (1, 1, 2) + put % (2, 3, 4) + get % value, "kv").verdict == verdict

@@ -1,6 +1,7 @@
 """An invalid verdict explains itself, and every statement of the explanation is true."""
 
 import random
+import re
 from collections.abc import Iterator
 from types import SimpleNamespace
 from typing import Any
@@ -28,6 +29,7 @@ from labrys.checkers.linearizability.object_history import Subject, subjects
 from labrys.checkers.linearizability.prefix import order
 from labrys.checkers.linearizability.search import DeadEnd, Stuck, Survived
 from labrys.checkers.models import CasRegister, Illegal, Kv, Model, Mutex
+from labrys.checkers.op import Op, OpType
 from labrys.checkers.verdict import Finding, Verdict
 
 _MODELS: dict[str, Model] = {"register": CasRegister(), "kv": Kv(), "mutex": Mutex()}
@@ -405,3 +407,22 @@ def test_other_models_are_explained_too(family: str) -> None:
             assert "contradict each other" in heading or "impossible by itself" in heading
             told += 1
     assert told > 50
+
+
+@pytest.mark.parametrize(
+    ("model", "change", "value", "read", "answer"),
+    [
+        ("register", "write", 1, "read", 1),
+        ("kv", "append", "a", "get", "a"),
+        ("set", "add", 1, "read", [1]),
+        ("fifo-queue", "enqueue", 1, "dequeue", 1),
+    ],
+)
+def test_a_failed_write_that_took_effect_is_part_of_the_proof(model, change, value, read, answer):
+    ops = [Op(kind, 0, change, value=value) for kind in (OpType.INVOKE, OpType.FAIL)]
+    ops += [Op(OpType.INVOKE, 1, read), Op(OpType.OK, 1, read, value=answer)]
+    (finding,) = Linearizable(model).check(History(ops), Evidence()).findings
+    assert finding.headline.startswith(f"Failed {change} took effect")
+    assert not re.search("never written|by itself", finding.message)
+    assert f"op 0, process 0: {change}(" in finding.message
+    assert finding.data["alone"] == [0, 2]

@@ -294,9 +294,9 @@ def test_run_is_named_by_a_negative_number(labrys: Labrys) -> None:
     assert len(labrys("history", "--json", "-2").out.splitlines()) == len(GOOD)
     assert labrys("history", "-1", "--from", "-5", "--json").code == 0
     around = labrys("history", "-1", "--around", "1").out.splitlines()
-    assert [line[0] for line in around] == [" ", ">", ">", *" " * (len(STALE) - 2)]
-    by_time = labrys("history", "-1", "--around", "2.767")
-    assert (by_time.code, "use --from and --to" in by_time.err) == (2, True)
+    assert [line[0] for line in around] == [" ", ">", *" " * (len(STALE) // 2 - 1)]
+    unclear = labrys("history", "-1", "--around", "noon")
+    assert (unclear.code, "a time such as 12.4s" in unclear.err) == (2, True)
     (runs[0] / "results.json").write_text("{")
     (line,) = (line for line in labrys("runs").out.splitlines() if "damaged" in line)
     assert f"'labrys check {runs[0]}' checks the recorded history" in line

@@ -62,7 +62,7 @@ def test_file_is_explained_and_nothing_is_written(tmp_path: Path, text: str, mod
     assert "anomaly of" in shown
     assert f"labrys check {file} --model {model}" in shown
     assert "not checked" in output(show, file)
-    assert "invoke" in output(history, file)
+    assert " ok " in output(history, file)
     assert "invalid: recorded" in output(export, file, "--format", "html", "--model", model)
     assert list(tmp_path.iterdir()) == [file]
 
@@ -291,7 +291,7 @@ def test_history_prints_and_selects_the_names_of_processes(tmp_path: Path) -> No
         )
     )
     listed = output(history, file, "--process", "bob")
-    assert (listed.count("bob"), listed.count("alice")) == (2, 0)
+    assert (listed.count("bob"), listed.count("alice")) == (1, 0)
 
 
 def test_a_folder_with_a_compressed_history_is_read(tmp_path: Path) -> None:

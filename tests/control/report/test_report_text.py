@@ -127,31 +127,6 @@ def test_an_op_is_one_aligned_line(op: Op, line: str) -> None:
     assert "\t" not in line
 
 
-def test_columns_grow_for_long_names_but_not_for_a_huge_key() -> None:
-    short = Op(OpType.OK, 0, "spend", key="k1", value=777, node="n1")
-    long = Op(OpType.OK, 0, "no_money_is_lost", key="final-card", value=777, node="postgres1")
-    header, *lines = text.op_lines([short, long])
-    assert {line.index("777") for line in lines} == {header.index("value")}
-    huge = Op(OpType.OK, 0, "spend", key="k" * 600)
-    assert [*text.op_lines([short, long, huge])][:3] == [header, *lines]
-
-
-def test_an_op_list_begins_with_the_names_of_its_columns() -> None:
-    header, line = text.op_lines([Op(OpType.INVOKE, 0, "read", index=0, time=5)])
-    assert header.split() == [
-        "index",
-        "time",
-        "process",
-        "node",
-        "type",
-        "f",
-        "key",
-        "value",
-        "error",
-    ]
-    assert line.split()[:5] == ["0", "0.000000", "0", "-", "invoke"]
-
-
 def test_an_anomaly_is_drawn_as_lanes_of_text(tmp_path: Path) -> None:
     data = report_data(read_run(make_run(tmp_path / "run")))
     drawn = "\n".join(story(data, data.anomalies[0]))

@@ -12,14 +12,15 @@ from labrys.checkers.formats.edn import read_forms
 from labrys.control.cli.main import main
 from labrys.control.report.data.roles import RoleSpan, role_spans
 from labrys.control.report.trace import trace
-from labrys.control.store.run_files import NodeLog, read_run
+from labrys.control.store.run_files import read_run
+from labrys.control.store.timed_logs import NodeLog
 
 
 def labrys(capsys: pytest.CaptureFixture[str], *words: str) -> tuple[int, str, str]:
     with pytest.raises(SystemExit) as ended:
         main(words)
     said = capsys.readouterr()
-    assert "Traceback" not in said.out + said.err
+    assert "Traceback" not in said.err  # A node's log may have one.
     assert isinstance(ended.value.code, int)
     return ended.value.code, said.out, said.err
 
@@ -133,9 +134,13 @@ def slices(events: list[dict[str, Any]], group: str) -> list[dict[str, Any]]:
     return [event for event in events if event["pid"] == pid and event["ph"] == "X"]
 
 
+def traced(files) -> dict:
+    return json.loads(b"".join(trace(files)))
+
+
 def test_a_trace_has_a_track_for_each_process_and_a_band_for_each_fault(run: Path) -> None:
     files = read_run(run)
-    found = json.loads(json.dumps(trace(files), default=str))
+    found = traced(files)
     events = found["traceEvents"]
     operations = slices(events, "clients")
     assert len(operations) == 205
@@ -168,7 +173,7 @@ def test_slices_of_one_track_never_overlap(run: Path) -> None:
         "2026-03-04T05:06:07.900Z mono_ms=2 n1 role=leader term=2 leader=n1 last_index=0\n"
     )
     until: dict[tuple[int, int], float] = {}
-    events = trace(read_run(run))["traceEvents"]
+    events = traced(read_run(run))["traceEvents"]
     for event in sorted((e for e in events if e["ph"] == "X"), key=lambda event: event["ts"]):
         track = event["pid"], event["tid"]
         assert event["ts"] >= until.get(track, 0) - 1e-6
@@ -176,8 +181,17 @@ def test_slices_of_one_track_never_overlap(run: Path) -> None:
     assert [event["name"] for event in slices(events, "nodes")] == ["follower 1", "leader 2"]
 
 
+def test_a_trace_has_the_recorded_leaders_and_the_logs(run: Path) -> None:
+    for log in run.glob("nodes/*/log"):
+        log.write_text("2026-03-04T05:06:07.300Z hello\n")
+    (run / "roles.jsonl").write_text('{"time":1000,"node":"n2","role":"leader","is_asked":true}\n')
+    events = traced(read_run(run))["traceEvents"]
+    assert [event["name"] for event in slices(events, "nodes")] == ["leader"]
+    assert [event["ts"] for event in events if event.get("cat") == "log"] == [50_000] * 5
+
+
 def test_a_trace_of_nothing_is_empty(tmp_path: Path) -> None:
-    assert slices(trace(read_run(tmp_path))["traceEvents"], "clients") == []
+    assert slices(traced(read_run(tmp_path))["traceEvents"], "clients") == []
     assert len(NODES) == 5
 
 

@@ -15,6 +15,8 @@ def test_a_named_process_is_selected_by_its_name_or_its_number(tmp_path):
     path = tmp_path / "history.jsonl"
     path.write_text("".join(json.dumps(event) + "\n" for event in events))
     by_name = labrys("history", str(path), "--process", "reader")
-    assert by_name.stdout.count("reader") == 2
+    assert by_name.stdout.count("reader") == 1
     assert "read" in labrys("history", str(path), "--process", "0").stdout
-    assert "none of the 2 events" in labrys("history", str(path), "--process", "7").stderr
+    assert "nothing in" in labrys("history", str(path), "--process", "7").stderr
+    as_json = labrys("history", str(path), "--process", "7", "--json")
+    assert "none of the 2 events" in as_json.stderr

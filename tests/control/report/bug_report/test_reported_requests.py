@@ -24,7 +24,7 @@ from labrys.control.report.bug_report.messages import request_of
 from labrys.control.report.bug_report.shell import Shell
 from labrys.control.run.diagnostics.transcriber import Transcriber
 from labrys.control.spec.spec import Spec
-from labrys.control.store.files.transcript import Node
+from labrys.control.store.files.transcript import Node, Request
 
 HOST = "10.0.0.1"
 SHELL_TEXT = '\'; touch a; "$(touch b)" `touch c` \\n %s !! é'
@@ -194,3 +194,14 @@ def test_fast_runs_use_plain_sockets(rate, is_tapped):
 def test_a_number_of_things_per_key_is_not_taken_for_a_key():
     settings = Secrets().command(["ops_per_key=2500", "api_key=2500917"])
     assert [*settings] == ["ops_per_key=2500", "api_key=[masked:api_key]"]
+
+
+def test_addresses_are_replaced_in_all_parts_of_a_request():
+    nodes = {"n1": Node("10.0.7.1"), "n2": Node("10.0.7.2")}
+    join = Request(
+        *(0, "10.0.7.1", 80, '{"peer":"10.0.7.2:80"}', "joined 10.0.7.2.", "POST"),
+        target="/join?url=http%3A%2F%2F10.0.7.2",
+        headers=(("From", "10.0.7.2"),),
+    )
+    text = "".join(Shell(nodes).blocks([join, Request(0, "10.0.7.1", 80, "MEET 10.0.7.2")]))
+    assert ("10.0.7" in text, text.count("127.0.0.2")) == (False, 5)

@@ -7,7 +7,8 @@ from tests.control.report.report_runs import MS, make_run
 from labrys.control.report.data.build import report_data
 from labrys.control.report.data.tracks import UNTOLD, clashes, reigns, tracks
 from labrys.control.report.schema import Clash, Mark, Reign, RoleData
-from labrys.control.store.run_files import NodeLog, read_run
+from labrys.control.store.run_files import read_run
+from labrys.control.store.timed_logs import NodeLog
 
 
 def log(node: str, *lines: tuple[int, str]) -> NodeLog:
