@@ -1,154 +1,132 @@
-"""The compiled search beside the plain one and beside Porcupine, on the same files in one run.
+"""`labrys check` beside Porcupine: whole processes, from a file to its verdict.
 
-    python -m benchmarks.checkers --beside porcupine
+    python -m benchmarks.beside [PART OF A NAME ...] [--operations 1000,100000,1000000] [--seed N]
 
-Porcupine needs Go and its module, which are not part of labrys:
+It needs Go, which downloads Porcupine:
 
     micromamba create -y -p /tmp/go -c conda-forge go     # or any other Go
-    PATH=/tmp/go/bin:$PATH python -m benchmarks.checkers --beside porcupine
+    PATH=/tmp/go/bin:$PATH python -m benchmarks.beside
 
-The module comes from where `go env GOPROXY` says. Where it cannot be had, that is said, and labrys
-is compared with itself. All figures are CPU seconds, the least of nine: for reading a file, and
-from what that leaves in memory to the verdict. All are measured file by file, one after the other.
+Porcupine has no reader for EDN or CSV, so it gets the same history in JSON. Each figure is the
+least of several runs, which take turns. It fails if labrys gives the wrong verdict.
 """
 
-import gc
+import argparse
+import os
+import resource
 import shutil
 import subprocess
+import sys
 import tempfile
-import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Sequence
 from pathlib import Path
-from statistics import median
 from typing import NamedTuple
 
-from benchmarks.checkers import CORPUS, keyed_history, register_history
+from benchmarks.generated import JSON_TWINS, Shape, write
 
-from labrys.checkers.checker import Evidence
-from labrys.checkers.formats.event_lines import EventFile
-from labrys.checkers.formats.read import read_any
-from labrys.checkers.history import History, encode_op
-from labrys.checkers.linearizability import kernel
-from labrys.checkers.models import CasRegister
-from labrys.control.judging.judge import no_collection
-from labrys.control.judging.long.in_columns import _doubtful, _read_columns
+_MODULE = "github.com/anishathalye/porcupine@v1.3.0"
+_DATA_BYTES_MAX = 4 << 30
+_CPU_S_MAX = 90
+_ENOUGH_S = 3
+"""A command is not repeated once its runs have taken this long."""
+_TURNS_MAX = 5
+_ONE_KEY = Shape(keys=1, per_key=None)
+SHAPES = {
+    "registers": Shape(),
+    "registers, 5 values": Shape(values=5),
+    "registers, 5 values, timeouts": Shape(values=5, timeouts=0.01),
+    "registers, 50 clients": Shape(clients=50),
+    "registers, a stale read": Shape(is_wrong=True),
+    "100 lasting registers": Shape(keys=100, per_key=None),
+    "one register": _ONE_KEY,
+    "one register, 5 values": _ONE_KEY._replace(values=5),
+    "registers in EDN": Shape(form="edn"),
+    "registers in EDN, 5 values, timeouts": Shape(values=5, timeouts=0.01, form="edn"),
+    "registers, one line per operation": Shape(form="records"),
+    "registers in CSV": Shape(form="csv"),
+    "kv": Shape("kv"),
+    "kv, a stale read": Shape("kv", is_wrong=True),
+    "kv, 100 lasting keys": Shape("kv", keys=100, per_key=None),
+    "sets": Shape("set"),
+    "lists": Shape("append", per_key=100),
+    "queues": Shape("fifo-queue"),
+    "counters": Shape("counter"),
+    "mutexes": Shape("mutex"),
+}
 
-_MODULE = "github.com/anishathalye/porcupine"
-_TURNS = 9
-_PROGRAM = Path(__file__).with_name("porcupine.go")
 
+class Measured(NamedTuple):
+    """One process."""
 
-class Figures(NamedTuple):
-    """CPU seconds for one file."""
+    cpu_s: float
+    peak_mib: int
+    code: int
 
-    reading: float
-    compiled: float
-    plain: float
-    their_reading: float | None
-    """None: Porcupine cannot be had, or had no verdict."""
-    porcupine: float | None
+    def __str__(self) -> str:
+        return f"{self.cpu_s:.2f} s, {self.peak_mib} MiB" if self.code in (0, 1) else "no verdict"
 
 
 def build(folder: Path) -> Path:
-    """Build the program that asks Porcupine. Raises `OSError` saying what is missing."""
-    go = shutil.which("go")
-    if go is None:
-        raise OSError("there is no Go: see benchmarks/beside.py")
-    shutil.copy(_PROGRAM, folder / "main.go")
-    for words in (["mod", "init", "beside"], ["get", _MODULE], ["build", "-o", "beside"]):
-        done = subprocess.run([go, *words], cwd=folder, capture_output=True, text=True, check=False)
-        if done.returncode:
-            raise OSError(f"go {' '.join(words)}: {done.stderr.strip()}")
-    return folder / "beside"
+    """Build the program that asks Porcupine."""
+    shutil.copy(Path(__file__).with_name("porcupine.go"), folder / "main.go")
+    for words in (["mod", "init", "porcupine"], ["get", _MODULE], ["build"]):
+        subprocess.run(["go", *words], cwd=folder, check=True)
+    return folder / "porcupine"
 
 
-def histories() -> Iterator[tuple[str, Iterable[History]]]:
-    """Yield the histories of each row."""
-    logs = sorted((CORPUS / "etcd-jepsen").rglob("*.log"))
-    if logs:
-        yield f"{len(logs)} etcd logs", map(read_any, logs)
-    else:
-        print(f"no etcd logs: there is no {CORPUS / 'etcd-jepsen'}; LABRYS_SHARED names the folder")
-    for keys in (100, 1_000):
-        for clients in (10, 30):
-            yield f"100,000 ops, {keys:,} keys, {clients} clients", [keyed_history(keys, clients)]
-    for count, clients in ((1_000, 5), (10_000, 5), (10_000, 10), (10_000, 30)):
-        yield f"{count:,} ops, one key, {clients} clients", [register_history(count, clients, 0.01)]
+def _limit() -> None:
+    resource.setrlimit(resource.RLIMIT_DATA, (_DATA_BYTES_MAX, resource.RLIM_INFINITY))
+    resource.setrlimit(resource.RLIMIT_CPU, (_CPU_S_MAX, _CPU_S_MAX))
 
 
-def compare() -> None:
-    """Measure all rows and print them."""
+def _once(command: Sequence[str | Path]) -> Measured:
+    quiet = subprocess.DEVNULL
+    with subprocess.Popen(command, stdout=quiet, stderr=quiet, preexec_fn=_limit) as process:
+        _, status, used = os.wait4(process.pid, 0)
+    code = os.waitstatus_to_exitcode(status)
+    return Measured(used.ru_utime + used.ru_stime, used.ru_maxrss >> 10, code)
+
+
+def side_by_side(commands: Sequence[Sequence[str | Path]]) -> list[Measured]:
+    """Return the quickest run of each command."""
+    runs: list[list[Measured]] = [[] for _ in commands]
+    for _ in range(_TURNS_MAX):
+        for command, its in zip(commands, runs, strict=True):
+            if sum(each.cpu_s for each in its) < _ENOUGH_S:
+                its.append(_once(command))
+    return [min(its) for its in runs]
+
+
+def main() -> int:
+    """Print the table in Markdown, and return the exit code."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("parts", nargs="*")
+    parser.add_argument("--operations", default="1000,100000,1000000")
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--also", type=Path, nargs="*", default=[], help="other labrys commands")
+    flags = parser.parse_args()
+    ours = [Path(sys.executable).with_name("labrys"), *flags.also]
+    has_failed = False
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        try:
-            program = build(folder)
-        except OSError as error:
-            program = None
-            print(f"without Porcupine: {error}")
-        if kernel.native is None:
-            print("without the compiled search: see labrys doctor")
-        print(f"{'':42} {'labrys':^28}  {'Porcupine':^18}")
-        print(
-            f"{'CPU seconds':42}  reading compiled    plain   reading  verdict  "
-            "Porcupine/compiled, file by file; from the file on"
-        )
-        for row, some in histories():
-            print(
-                f"{row:42} {_told([_measured(one, folder, program) for one in some])}", flush=True
-            )
+        porcupine, file, twin = build(folder), folder / "history", folder / "twin"
+        print("| history | operations | Porcupine | labrys | speed-up |")
+        for count in map(int, flags.operations.split(",")):
+            for row, shape in SHAPES.items():
+                if flags.parts and not any(part in row for part in flags.parts):
+                    continue
+                write(file, shape, count, flags.seed)
+                if form := JSON_TWINS.get(shape.form):
+                    write(twin, shape._replace(form=form), count, flags.seed)
+                checks = ([labrys, "check", file, "--model", shape.model] for labrys in ours)
+                its = porcupine, shape.model, twin if form else file
+                theirs, own, *others = side_by_side([its, *checks])
+                has_failed |= own.code != shape.is_wrong
+                ratio = f"{theirs.cpu_s / own.cpu_s:.2f}" if theirs.code == own.code else ""
+                cells = (row, f"{count:,}", theirs, own, ratio, *others)
+                print("|", " | ".join(map(str, cells)), "|", flush=True)
+    return int(has_failed)
 
 
-def _measured(history: History, folder: Path, program: Path | None) -> Figures:
-    path = folder / "history.jsonl"
-    path.write_bytes(b"".join(encode_op(op) + b"\n" for op in history.ops))
-    native = kernel.native
-    ours, theirs = [], []
-    for _ in range(_TURNS):  # by turns, for the speed of a machine varies
-        ours.append(_once(path))
-        if program is not None and (theirs or len(ours) == 1):
-            said = subprocess.run([program, path], capture_output=True, text=True, check=True)
-            took, verdict, read = said.stdout.split()
-            if verdict != "Unknown":
-                theirs.append((float(read), float(took)))
-    reading, compiled = map(min, zip(*ours, strict=True))
-    their_reading, porcupine = map(min, zip(*theirs, strict=True)) if theirs else (None, None)
-    try:
-        kernel.native = None
-        plain = min(_once(path)[1] for _ in range(_TURNS))
-        return Figures(reading, compiled, plain, their_reading, porcupine)
-    finally:
-        kernel.native = native
-
-
-def _once(path: Path) -> tuple[float, float]:
-    """Return the CPU seconds of reading, and of the verdict with all that `valid` rests on."""
-    gc.collect()
-    with no_collection():
-        started = time.process_time()
-        columns = _read_columns(EventFile(path), CasRegister())
-        read = time.process_time()
-        columns.is_observed()
-        _doubtful(columns, Evidence())
-        return read - started, time.process_time() - read
-
-
-def _told(some: list[Figures]) -> str:
-    ours = " ".join(f"{sum(one[place] or 0 for one in some):8.4f}" for place in range(3))
-    theirs = [one for one in some if one.porcupine is not None]
-    if not theirs:
-        return f"{ours}      none"
-    reading = sum(one.their_reading or 0 for one in theirs)
-    verdict = sum(one.porcupine or 0 for one in theirs)
-    ratios = [(one.porcupine or 0) / one.compiled for one in theirs]
-    whole = [
-        ((one.their_reading or 0) + (one.porcupine or 0)) / (one.reading + one.compiled)
-        for one in theirs
-    ]
-    missing = f", {len(some) - len(theirs)} without a verdict" if len(theirs) < len(some) else ""
-    return f"{ours}  {reading:8.4f} {verdict:8.4f}  {_range(ratios)}; {_range(whole)}{missing}"
-
-
-def _range(ratios: list[float]) -> str:
-    if len(ratios) == 1:
-        return f"{ratios[0]:.1f}"
-    return f"{median(ratios):.1f} ({min(ratios):.1f} to {max(ratios):.1f})"
+if __name__ == "__main__":
+    sys.exit(main())

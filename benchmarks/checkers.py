@@ -1,7 +1,6 @@
 """How fast the checkers are, case by case, beside what Porcupine, Knossos and Elle take.
 
-    python -m benchmarks.checkers [CASE ...]            a part of a case's name is enough
-    python -m benchmarks.checkers --beside porcupine    see benchmarks/beside.py
+    python -m benchmarks.checkers [CASE ...]    a part of a case's name is enough
 
 One thread. A case runs in a process of its own, so its peak of memory is its own;
 times are from the history in memory to the verdict unless a case says otherwise. What the others
@@ -367,12 +366,6 @@ def _measured(name: str) -> None:
 
 def main(wanted: list[str]) -> None:
     """Run the cases that are wanted, each in a process of its own."""
-    if wanted[:1] == ["--beside"]:
-        if wanted[1:] != ["porcupine"]:
-            sys.exit("--beside: only porcupine")
-        from benchmarks.beside import compare
-
-        return compare()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # and so the case that runs ends, too
     for name in CASES:
         if not wanted or any(part in name for part in wanted):

@@ -5,21 +5,34 @@ all lead to the same guesses, or the file is left to be read as a whole.
 """
 
 import codecs
+import math
 from collections.abc import Iterable, Iterator
+from itertools import chain, count
+from operator import itemgetter
 from typing import Final, NamedTuple
 
 from labrys.checkers.formats.edn_lines import read_pieces
 from labrys.checkers.formats.event import Events, assert_ok_without_error
 from labrys.checkers.formats.event_lines import EventFile
-from labrys.checkers.formats.intervals import entries_of, in_order
-from labrys.checkers.formats.read import FIXED, read_pairs, read_text
+from labrys.checkers.formats.intervals import by_times, entries_of, in_order
+from labrys.checkers.formats.read import (
+    EMPTY_READ,
+    FIXED,
+    assert_named,
+    may_be_absent,
+    read_pairs,
+    read_text,
+)
 from labrys.checkers.formats.records.records import MIXED_KEYS
 from labrys.checkers.formats.records.table import DELIMITERS, header_of
 from labrys.checkers.formats.streaming.spool import in_batches
-from labrys.checkers.formats.streaming.store import Entry, Store
+from labrys.checkers.formats.streaming.store import Entry, Ranked, Store
 from labrys.checkers.long.register import Unfit
+from labrys.checkers.op import Op
 
 _PIECES_AT_ONCE: Final = 8
+_BATCH: Final = 1_000
+_SORTED_AT_ONCE: Final = 10_000
 _WHOLE: Final = "whole operations"
 
 
@@ -32,28 +45,83 @@ class Read(NamedTuple):
 
 def read_in_pieces(file: EventFile, store: Store) -> Read:
     """Put the events of a file into a store. Raises Unfit, and what the readers raise."""
+    seen: list[Events] = []
+    kept = store.keep(entry for events in _agreeing(file, seen) for entry in _entries(events))
+    about = seen[0] if seen else Events([], ())
+    about = about._replace(torn=about.torn or file.readings["torn"])
+    if _WHOLE not in about.guesses:
+        return Read(kept, about)
+    ordered, by_time = in_order(kept, store)
+    return Read(ordered, about._replace(by_time=by_time))
+
+
+def read_once(file: EventFile) -> Iterator[list[Op]]:
+    """Yield the events of a file whose lines are in order, or nearly so if they are whole
+    operations. Raises Unfit, and what the readers raise."""
+    seen: list[Events] = []
+    pieces = _agreeing(file, seen)
+    first = next(pieces, Events([], ()))
+    assert_named(file.name, first, file.layout)
+    highest, spare = -1, None
+
+    def checked() -> Iterator[Events]:
+        nonlocal highest
+        for events in chain([first], pieces):
+            if events.is_foreign and may_be_absent(events.ops, file.layout):
+                raise Unfit(EMPTY_READ)
+            if events.by_time:
+                raise Unfit("its order depends on later lines")
+            if _WHOLE in events.guesses:
+                processes = {op.process for op in events.ops}
+                highest = max([highest, *(one for one in processes if isinstance(one, int))])
+                if "release" in {op.f for op in events.ops} or highest >= (spare or math.inf):
+                    raise Unfit("its order depends on later lines")
+            yield events
+
+    def spares() -> Iterator[int]:
+        nonlocal spare
+        yield from count(spare := highest + 1)
+
+    if _WHOLE in first.guesses:
+        entries = by_times(chain.from_iterable(map(_entries, checked())), _nearly_sorted, spares())
+        yield from in_batches(map(itemgetter(0), entries), _BATCH)
+    else:
+        yield from (events.ops for events in checked())
+    file.readings = {"torn": (bool(seen) and seen[0].torn) or file.readings["torn"]}
+
+
+def _nearly_sorted(ranked: Iterable[Ranked]) -> Iterator[Entry]:
+    """Sort entries that are near their places. Raises Unfit if one comes too late."""
+    held: list[Ranked] = []
+    done = None
+    for batch in in_batches(ranked, _SORTED_AT_ONCE):
+        held += batch
+        held.sort(key=itemgetter(0))
+        if done is not None and held[0][0] < done:
+            raise Unfit("its lines are far from the order of their times")
+        if ready := held[:-_SORTED_AT_ONCE]:
+            done, held = ready[-1][0], held[-_SORTED_AT_ONCE:]
+            yield from map(itemgetter(1), ready)
+    yield from map(itemgetter(1), held)
+
+
+def _entries(events: Events) -> Iterator[Entry]:
+    return zip(events.ops, events.lines, strict=True)
+
+
+def _agreeing(file: EventFile, seen: list[Events]) -> Iterator[Events]:
+    """Yield the events of each piece. `seen` gets what is known of all of them so far."""
     if file.joined:
         raise Unfit("its files are joined")
     is_edn = file.form not in ("jsonl", *DELIMITERS)
     if file.form in FIXED or (is_edn and file.layout):
         raise Unfit(f"its format is {file.form}")
-    seen: list[Events] = []
-
-    def entries() -> Iterator[Entry]:
-        for events in of_edn(file) if is_edn else _of_records(file):
-            about = events._replace(ops=[], lines=())
-            seen[:] = [_together(seen[0], about) if seen else about]
-            yield from zip(events.ops, events.lines, strict=True)
-
-    kept = store.keep(entries())
-    about = seen[0] if seen else Events([], ())
-    about = about._replace(torn=about.torn or file.readings["torn"])
-    if MIXED_KEYS in about.guesses:  # 1 in one piece would be taken for "1" in another
-        raise Unfit(f"it has {MIXED_KEYS}")
-    if _WHOLE not in about.guesses:
-        return Read(kept, about)
-    ordered, by_time = in_order(kept, store)
-    return Read(ordered, about._replace(by_time=by_time))
+    for events in _of_edn(file) if is_edn else _of_records(file):
+        about = events._replace(ops=[], lines=())
+        seen[:] = [_together(seen[0], about) if seen else about]
+        if MIXED_KEYS in about.guesses:  # 1 in one piece would be taken for "1" in another
+            raise Unfit(f"it has {MIXED_KEYS}")
+        yield events
 
 
 def _together(before: Events, now: Events) -> Events:
@@ -67,7 +135,7 @@ def _together(before: Events, now: Events) -> Events:
     )
 
 
-def of_edn(file: EventFile) -> Iterator[Events]:
+def _of_edn(file: EventFile) -> Iterator[Events]:
     for events in read_pieces(_texts(file)):
         assert_ok_without_error(events, are_remarks=True)
         yield events

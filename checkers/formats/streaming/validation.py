@@ -4,7 +4,6 @@ from collections import deque
 from collections.abc import Iterator
 from copy import copy
 from itertools import chain
-from typing import Final
 
 from labrys.checkers.formats.event import KeyNames
 from labrys.checkers.formats.event_lines import EventFile
@@ -15,8 +14,6 @@ from labrys.checkers.history import HistoryError, Operation, Pairing, as_complet
 from labrys.checkers.long.pairing import numbered
 from labrys.checkers.long.register import Unfit
 from labrys.checkers.op import Op
-
-_EDN: Final = ("jepsen-edn", "porcupine-kv")
 
 
 def operations_in(file: EventFile, pairing: Pairing) -> Iterator[list[Operation]]:
@@ -35,7 +32,7 @@ def events_in(file: EventFile) -> Iterator[Op]:
 
 
 def _with_keys(file: EventFile) -> Iterator[list[Op]]:
-    """Yield the events of JSON Lines or EDN with their keys, in one pass."""
+    """Yield the events with their keys, in one pass."""
     batches = _of_any_format(file)
     first = next(batches, [])
     if file.keyed or (file.keyed is None and is_keyed(first)):
@@ -52,20 +49,20 @@ def _with_keys(file: EventFile) -> Iterator[list[Op]]:
 
 
 def _of_any_format(file: EventFile) -> Iterator[list[Op]]:
-    as_is, is_torn = copy(file), False
+    as_is = copy(file)
     as_is.keyed = False
-    if file.form in _EDN and not (file.layout or file.joined):
-        from labrys.checkers.formats.streaming.chunks import of_edn  # it loads all readers
+    try:
+        batches = as_is.plain_batches()
+        yield next(batches, [])
+    except Unfit:
+        from labrys.checkers.formats.streaming.chunks import read_once  # it loads all readers
 
-        try:
-            for events in of_edn(as_is):
-                is_torn |= events.torn
-                yield events.ops
-        except (ValueError, RecursionError) as error:
-            raise Unfit(str(error)) from None
-    else:
-        yield from as_is.plain_batches()
-    file.readings = {"torn": is_torn or as_is.readings["torn"]}
+        batches = read_once(as_is)
+    try:
+        yield from batches
+    except (ValueError, RecursionError) as error:
+        raise Unfit(str(error)) from None
+    file.readings = as_is.readings
 
 
 def paired(pairing: Pairing, ops: list[Op]) -> list[Operation]:

@@ -25,6 +25,8 @@ from labrys.checkers.formats.text_file import read_head, unpacked_size
 MIB: Final = 2**20
 _EVENT_BYTES_MIN: Final = 150
 """What an event in memory takes at least, besides its text."""
+_OF_OTHER_RECORDS: Final = 5
+"""Records that are not events like ours take this many times as much while they are read."""
 _FRESH_NS: Final = 10_000_000
 _LOOK_EVERY_S: Final = 0.01
 """Of CPU time."""
@@ -129,6 +131,11 @@ def history_least_mib(path: Path) -> int:
     head = read_head(path)
     events = size * head.count("\n") // max(1, len(head))
     return (size + events * _EVENT_BYTES_MIN) // MIB
+
+
+def loaded_mib(path: Path) -> int:
+    """Return about what it takes to load a history. Raises OSError."""
+    return history_least_mib(path) * (1 if "invoke" in read_head(path) else _OF_OTHER_RECORDS)
 
 
 def resident_mib() -> float:

@@ -72,12 +72,12 @@ def strategies(
         ]
     held_mib = min(_HELD_MIB_MAX, memory_mib / 3)
     ways: list[Strategy] = [_Whole(checker), _Normalised(checker, held_mib)]
-    least_mib = 0 if events.kept else memory.history_least_mib(events.path)
-    if least_mib > held_mib:
+    size_mib = 0 if events.kept else memory.loaded_mib(events.path)
+    if size_mib > held_mib:
         ways.reverse()
-    if least_mib >= _RETIRING_MIB and isinstance(checker, Linearizable):
+    if size_mib >= _RETIRING_MIB and isinstance(checker, Linearizable):
         # If keys are not retired, the try has to end early unless it can hold them all.
-        ways.insert(0, _Retiring(checker, held_mib * (0.5 if least_mib > held_mib else 2)))
+        ways.insert(0, _Retiring(checker, held_mib * (0.5 if size_mib > held_mib else 2)))
     return [_Limited(way) for way in (InColumns(checker), *_packing(checker, events), *ways)]
 
 
