@@ -20,7 +20,7 @@ PAGE = Path(__file__).parent / "tutorial.md"
 HOME: Final = "/home/you/labrys"
 """How the directory is called in the page."""
 _BLOCK: Final = re.compile(r"(?<=^```console\n).*?(?=^```$)", re.MULTILINE | re.DOTALL)
-_HEARTBEAT: Final = re.compile(r"running +\d+ s, ")
+_HEARTBEAT: Final = re.compile(r"running +\d+ s, |progress: ")
 """The commands of the tutorial take long enough for such a line only on a busy machine."""
 
 

@@ -10,6 +10,7 @@ from typing import Any, Final, Generic, TypeVar
 
 from labrys.control.base.forking import Died, Pool
 from labrys.control.base.interruption import Interruption
+from labrys.control.base.terminal import Progress
 from labrys.control.experiments.own_errors import told_by_line
 from labrys.control.experiments.player import Player
 from labrys.control.run.branches.shared_stop import SharedStop
@@ -50,9 +51,18 @@ class Workers(Generic[_R]):
         finally:
             self._stop.asked.clear()
 
-    def call(self, work: Callable[[Player], _T]) -> _T | Died[Any] | None:
-        """Return the result of `work` in a worker that has snapshots, or None after a signal."""
-        return next(iter([*self._pool.map([work], stop=self._interruption.asked)]), None)
+    def call(self, work: Callable[[Player], _T], doing: str) -> _T | Died[Any] | None:
+        """Return the result of `work` in a worker that has snapshots, or None after a signal.
+
+        `doing` is shown in the meantime.
+        """
+        began_s = time.monotonic()
+        progress = Progress(lambda: f"{doing} ({time.monotonic() - began_s:.0f} s)")
+        try:
+            results = [*self._pool.map([work], stop=_Showing(self._interruption.asked, progress))]
+        finally:
+            progress.clear()
+        return next(iter(results), None)
 
     def close(self) -> None:
         """End the workers."""
@@ -63,6 +73,18 @@ class Workers(Generic[_R]):
             return (
                 item(self._player) if callable(item) else self._play(item, self._player, self._stop)
             )
+
+
+class _Showing(threading.Event):
+    """A request to stop. A pool looks at it several times a second, which shows the progress."""
+
+    def __init__(self, asked: threading.Event, progress: Progress) -> None:
+        super().__init__()
+        self._asked, self._progress = asked, progress
+
+    def is_set(self) -> bool:
+        self._progress.show()
+        return self._asked.is_set()
 
 
 class _Overdue(threading.Event):

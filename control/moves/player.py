@@ -246,7 +246,7 @@ class Player:
         can_lead = self._has_failed_over or not is_without_leader
         has_to_serve = not is_weakened and is_spare and can_lead and move.cut == moves.COMPLETE
         if has_to_serve or not (self._has_been_stuck or self._is_hindered):
-            is_promised = has_to_serve and self._system.progress_within_s
+            is_promised = has_to_serve and self._scenario.progress_within_s
             is_known = self._has_failed_over and not is_promised
             wait_ns = asking.stall_ns if is_known else asking.long_wait_ns
             patience_ns = max(patience_ns, wait_ns - round(move.wait_s * SECOND_NS))

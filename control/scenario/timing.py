@@ -64,8 +64,8 @@ APPLICATION, CLUSTER = "application", "cluster"
 CLUSTER_FIELDS: Final = ("fault_interval", "fault_quiet", "faults_at_once", "pivots", "operations")
 """The fields that `application` has no use for."""
 NOT_WITH_MOVES: Final = (
-    *(*CLUSTER_FIELDS, "fault_timing", "fault_rounds", "fault_plan", "rate"),
-    *("progress_within", "availability"),
+    *CLUSTER_FIELDS,
+    *("fault_timing", "fault_rounds", "fault_plan", "rate", "availability"),
 )
 _OUTWAITED_S: Final = 10.0
 """How much longer than a usual fault a patient client waits."""

@@ -7,7 +7,6 @@ from typing import Any, NamedTuple, TypeVar
 
 from labrys.control.base.forking import Died
 from labrys.control.base.secrets.masking import masked
-from labrys.control.base.terminal import status
 from labrys.control.experiments.causes.needed_faults import INTERRUPTED, needs_in_words, prove_cause
 from labrys.control.experiments.player import Player
 from labrys.control.experiments.second_run import Repetition, repetition_of
@@ -43,12 +42,12 @@ def examine(
     If no test can be compared with a second run, and the caller says that it `may_repeat`, the
     whole run is compared instead. For `real`, see `regression_test`.
     """
-    with status("finding out which faults the failure needs"):
-        no_cause = _in_worker(workers, partial(_why_no_cause, run, name))
+    finding_out = "finding out which faults the failure needs"
+    no_cause = _in_worker(workers, partial(_why_no_cause, run, name), finding_out)
     cause = needs_in_words(run.stored_results(), name)
     say(f"  cause      {cause or f'not determined, because {no_cause}'}")
-    with status("making a regression test"):
-        made = _in_worker(workers, partial(_test, run, name, may_repeat, real))
+    testing = partial(_test, run, name, may_repeat, real)
+    made = _in_worker(workers, testing, "making a regression test")
     test, repetition = (
         (RegressionTest(why_not=made), Repetition()) if isinstance(made, str) else made
     )
@@ -57,10 +56,10 @@ def examine(
     return Examined("" if cause else no_cause, test, repetition)
 
 
-def _in_worker(workers: Workers[Any], work: Callable[[Player], _T]) -> _T | str:
+def _in_worker(workers: Workers[Any], work: Callable[[Player], _T], doing: str) -> _T | str:
     """Return the result of some experiments, or the reason why there is none."""
     try:
-        answer = workers.call(work)
+        answer = workers.call(work, doing)
     except Exception as error:  # An error in an experiment never changes a verdict.
         return masked(f"an experiment raised {type(error).__name__}: {error}")
     if isinstance(answer, Died):

@@ -2,10 +2,9 @@
 
 import math
 import threading
-import time
 from collections.abc import Callable, Mapping
 
-from labrys.control.base.terminal import show_status
+from labrys.control.base.terminal import Progress
 from labrys.control.hunt.tally import Tally
 
 
@@ -17,15 +16,14 @@ class HuntStop(threading.Event):
     """
 
     def __init__(
-        self, tally: Tally, asked: threading.Event, budget_s: float | None, every_s: float | None
+        self, tally: Tally, asked: threading.Event, budget_s: float | None, *, is_quiet: bool
     ) -> None:
-        """A signal sets `asked`. The progress is shown `every_s` seconds, or never."""
+        """A signal sets `asked`. With `is_quiet`, no progress is shown."""
         super().__init__()
         self._tally = tally
         self._asked = asked
         self._budget_s = budget_s or math.inf
-        self._every_s = every_s
-        self._shown_s = -math.inf
+        self._progress = None if is_quiet else Progress(self._line)
         self.doing: Callable[[], Mapping[int, str]] = dict
         """Returns what some of the seeds under way are doing, if the pool knows that."""
 
@@ -36,13 +34,15 @@ class HuntStop(threading.Event):
 
     def is_set(self) -> bool:
         """Return whether to stop, and show the progress if that is due."""
-        if self._every_s and time.monotonic() - self._shown_s > self._every_s:
-            self._shown_s = time.monotonic()
-            doing = "".join(f"; {words}" for _, words in sorted(self.doing().items())[:1])
-            show_status(self._tally.line().removesuffix("; no result yet") + doing)
+        if self._progress:
+            self._progress.show()
         return super().is_set() or self._asked.is_set() or self.is_out_of_time
 
     def clear_line(self) -> None:
         """Remove the progress, so that something else can be printed."""
-        if self._every_s:
-            show_status("")
+        if self._progress:
+            self._progress.clear()
+
+    def _line(self) -> str:
+        doing = "".join(f"; {words}" for _, words in sorted(self.doing().items())[:1])
+        return self._tally.line().removesuffix("; no result yet") + doing

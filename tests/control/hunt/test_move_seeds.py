@@ -94,7 +94,6 @@ def test_pairs_use_only_the_faults_that_the_user_has_named():
         {"time_limit": 5},
         {"fault_rounds": 5},
         {"fault_rounds": 5, "pivots": "logs", "faults": ["partition", "kill"]},
-        {"progress_within": 5},
         {"faults": ["delay"]},
         {"faults": []},
         {"faults": {"partition": {"shapes": ["bridge"]}}},
@@ -103,6 +102,11 @@ def test_pairs_use_only_the_faults_that_the_user_has_named():
 )
 def test_no_seed_plays_moves_against_what_was_given(given):
     assert all(spec.moves is None for spec in seeds(range(8), **given))
+
+
+def test_a_promise_of_progress_removes_no_moves():
+    promised, plain = seeds(range(20), progress_within=20), seeds(range(20))
+    assert [spec.moves for spec in promised] == [spec.moves for spec in plain]
 
 
 def test_moves_keep_the_given_faults_nodes_and_clients():

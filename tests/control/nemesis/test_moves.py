@@ -115,7 +115,6 @@ def test_a_number_of_moves_fits_into_a_command_and_other_specs_do_not_mention_th
         ({"moves": 10**9}, "must be from 1 to"),
         ({"moves": 5, "rate": 10}, "--moves, --rate: use only one"),
         ({"moves": 5, "fault_rounds": 3}, "--moves, --fault-rounds: use only one"),
-        ({"moves": 5, "progress_within": 3}, "--moves, --progress-within: use only one"),
         ({"moves": 5, "faults": {"kill": {"targets": ["all"]}}}, "--moves sets this option"),
         ({"moves": 5, "faults": {"kill": {}, "reset": {"at": ["ack"]}}}, "reset: at: --moves"),
         ({"moves": 5, "nodes": 1, "faults": ["pause"]}, "needs 3 nodes or more"),
