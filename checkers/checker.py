@@ -10,6 +10,7 @@ import msgspec
 
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import ORDER, UNTIMED, Doubt, History, Operation
+from labrys.checkers.status import Status
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
 from labrys.checkers.wording import with_op_numbers
 
@@ -64,6 +65,8 @@ class Evidence(msgspec.Struct, frozen=True):
     """The times in which labrys itself did not run, on the clock of the history."""
     operations: Callable[[], Iterable[Operation]] | None = None
     """Yields all operations, for a checker of the run that gets only the history's beginning."""
+    statuses: Mapping[str, Sequence[Status]] = {}
+    """By node: what `poll_raft_status` has returned, in order."""
 
 
 class Checker(Protocol):

@@ -18,7 +18,7 @@ STARTS_WITHIN_MS: Final = 10_000
 
 @reads_run
 class OfNodes:
-    """A checker that sees the logs and the end states of only some nodes."""
+    """A checker that sees the logs, end states and statuses of only some nodes."""
 
     def __init__(self, checker: Checker, sees: Callable[[str], bool]) -> None:
         self.name = checker.name
@@ -28,7 +28,8 @@ class OfNodes:
     def check(self, history: History, evidence: Evidence) -> CheckResult:
         logs = {node: its for node, its in evidence.logs.items() if self._sees(node)}
         states = {node: its for node, its in evidence.end_states.items() if self._sees(node)}
-        seen = msgspec.structs.replace(evidence, logs=logs, end_states=states)
+        statuses = {node: its for node, its in evidence.statuses.items() if self._sees(node)}
+        seen = msgspec.structs.replace(evidence, logs=logs, end_states=states, statuses=statuses)
         return self._checker.check(history, seen)
 
 

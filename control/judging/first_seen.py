@@ -8,6 +8,7 @@ from labrys.checkers.history import History
 from labrys.checkers.long.long_history import LongHistory
 from labrys.checkers.run.agreement import Agreement
 from labrys.checkers.run.raft_log import RaftLog
+from labrys.checkers.run.raft_status import RaftStatus
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.judging.judge import judge_history, main_checker
 from labrys.control.scenario.scenario import Scenario
@@ -33,7 +34,7 @@ def first_seen_by(
     invalid = {name for name, result in checkers.items() if result.verdict is Verdict.INVALID}
     main = main_checker(scenario)
     if main.name not in invalid:
-        return INVARIANTS if invalid & {RaftLog.name, Agreement.name} else None
+        return INVARIANTS if invalid & {RaftLog.name, RaftStatus.name, Agreement.name} else None
     if broken_at_ns is None:
         return HISTORY
     before = History([op for op in history.ops if op.time <= broken_at_ns])

@@ -51,9 +51,8 @@ def print_table(source: Source, wanted: Wanted, around_s: float | None) -> None:
     condition = _with_flags(filter_of(wanted.query), wanted)
     has_logs = wanted.around is not None or "kind" in condition.fields
     if not has_logs:
-        condition = condition.and_(
-            "kind != 'log'" if wanted.process else "kind NOT IN ('log', 'nemesis')"
-        )
+        hidden = "'log', 'status'" if wanted.process else "'log', 'status', 'nemesis'"
+        condition = condition.and_(f"kind NOT IN ({hidden})")
     scope = Scope(has_logs, wanted.key, wanted.from_s, wanted.to_s)
     rows = selected(source, condition, scope, keeps=bool(wanted.query))
     marked, has_printed = wanted.around if isinstance(wanted.around, int) else None, False

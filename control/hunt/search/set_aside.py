@@ -12,7 +12,7 @@ from labrys.control.judging.judge import checkers_of
 from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.spec import Spec
 
-_OF_NODES: Final = ("logs", "properties", "agreement")
+_OF_NODES: Final = ("logs", "properties", "agreement", "raft-status")
 _KINDS: Final[Mapping[str, Collection[str]]] = {
     "linearizable": (
         *(kinds.LOST, kinds.STALE, kinds.MISSING, kinds.DUPLICATED, kinds.UNWRITTEN),

@@ -25,7 +25,7 @@ from labrys.control.store.run_directory import RunDirectory
 _ROUTINE: Final = frozenset(
     {
         "agreement", "answers", "assertions", "errors", "evidence", "exercise", "liveness", "logs",
-        "perf", "raft", "responses", "stats",
+        "perf", "raft", "raft-status", "responses", "stats",
     }
 )  # fmt: skip
 """Checkers that get a line in a valid run only if they limit what the verdict proves."""

@@ -321,6 +321,7 @@ def _judged_again(
     from labrys.control.store.files.log_times import wall_time
     from labrys.control.store.files.long_logs import logs_with_progress
     from labrys.control.store.files.roles import read_roles
+    from labrys.control.store.files.statuses import read_statuses
 
     scenario = stored_scenario(spec, results)
     main = judge.main_checker(scenario, results.model)
@@ -333,6 +334,7 @@ def _judged_again(
         of_script=main if run.is_of_cluster else None,
         losses=read_losses(run.ledger),
         roles=read_roles(run.path),
+        statuses=read_statuses(run.path),
         say=partial(click.echo, err=True),
         faults=read_ledger(run.ledger),
         logs=logs_with_progress(run, partial(click.echo, err=True)),

@@ -207,8 +207,9 @@ def _place(
         seen_ns = max([end_ns, *((one.completion or one.invoke).time for one in named)])
         return node_of(operation), operation.invoke.time, end_ns, seen_ns
     node, line = finding.data.get("node"), finding.data.get("line")
-    if isinstance(node, str) and isinstance(ended_ns := finding.data.get("ended_ns"), int):
-        return node, ended_ns, ended_ns + LOG_TICK_NS, ended_ns
+    known_ns = finding.data.get("ended_ns", finding.data.get("at_ns"))
+    if isinstance(node, str) and isinstance(known_ns, int):
+        return node, known_ns, known_ns + LOG_TICK_NS, known_ns
     if isinstance(node, str) and isinstance(line, int):
         at_ns = line_time(node, line)
         if at_ns is not None:

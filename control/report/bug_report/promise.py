@@ -38,6 +38,7 @@ _BY_CHECKER: Final = {
     "convergence": "In the end, all nodes have the same state, with every acknowledged write.",
     "agreement": "Nodes that have applied the same log have the same state.",
     "raft": "Raft is safe: a term has at most one leader, and a committed entry never changes.",
+    "raft-status": "Raft is safe: a term has at most one leader, and all nodes apply the same.",
     "logs": "No process crashes or violates one of its own invariants.",
     "liveness": "The system serves requests again once the faults have ended.",
     "availability": "The system serves requests again once the faults have ended.",

@@ -43,7 +43,8 @@ def _fact(
         rows = timeline.rows([event])
         return Fact(says, timeline.time_us(event), op=rows[0] if rows else None)
     if not isinstance(line, int):
-        return Fact(says, None, node=None if node is None else str(node))
+        at_us = next((at_ns // 1000 for at_ns in integers([told.get("at_ns")])), None)
+        return Fact(says, at_us, node=None if node is None else str(node))
     text = told.get("text")
     there = line_at(node, line, logs)
     at_ns = None if there is None else logs[there[0]].lines[there[1]][0]

@@ -7,7 +7,7 @@ class Row(NamedTuple):
     """An operation, a fault, the term of a leader or a log line. What does not apply is None."""
 
     kind: str
-    """`op`, `fault`, `leader`, `log`, `phase`, or `nemesis` for its other events in the history."""
+    """`op`, `fault`, `leader`, `status`, `log`, `phase`, or `nemesis` for its other events."""
     op: int | None = None
     """The index of the invocation in the history, by which findings name an operation."""
     end_op: int | None = None
@@ -35,4 +35,4 @@ class Row(NamedTuple):
     """Only the operations behind a finding have their request and their response."""
     response: str | None = None
     text: str | None = None
-    """A log line, the plan of a fault, a leader's term, a phase, or a client's name in a file."""
+    """A log line, a fault's plan, a leader's term, a status, a phase, or a client's name."""

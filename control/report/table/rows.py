@@ -17,6 +17,7 @@ from labrys.checkers.long.long_history import LongHistory
 from labrys.checkers.long.pairing import operations_of
 from labrys.checkers.long.search import of_keys
 from labrys.checkers.op import Op
+from labrys.checkers.status import Status
 from labrys.control.errors import UsageError
 from labrys.control.report.data.exchanges import exchanges_of
 from labrys.control.report.data.faults import fault_lives
@@ -27,6 +28,7 @@ from labrys.control.report.schema import FaultData, Reign
 from labrys.control.report.table.query import Scope
 from labrys.control.report.table.row import Row
 from labrys.control.store.files.roles import read_roles
+from labrys.control.store.files.statuses import read_statuses
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.store.run_files import read_run
 from labrys.control.store.timed_logs import TimedLog, timed_logs
@@ -56,7 +58,8 @@ def run_rows(directory: RunDirectory, scope: Scope) -> Iterator[Row]:
         operations = takewhile(lambda row: (row.start_s or 0) <= (scope.to_s or 0), operations)
     others = sorted([*map(_fault_row, faults), *map(_leader_row, reigns(tracks))], key=_start)
     try:
-        yield from heapq.merge(others, operations, *map(_log_rows, logs), key=_start)
+        statuses = map(_status_row, read_statuses(run.path) if scope.has_logs else ())
+        yield from heapq.merge(others, operations, statuses, *map(_log_rows, logs), key=_start)
     except HistoryError as error:
         raise UsageError(str(error)) from error
 
@@ -166,6 +169,11 @@ def _fault_row(fault: FaultData) -> Row:
 def _leader_row(reign: Reign) -> Row:
     term = None if reign.term == UNTOLD else f"term {reign.term}"
     return _during("leader", reign.start, reign.end)._replace(node=reign.node, text=term)
+
+
+def _status_row(status: Status) -> Row:
+    row = Row("status", start_s=status.time / 1e9, node=status.node, error=status.error)
+    return row._replace(text=status.in_words() or None)
 
 
 def _during(kind: str, start_us: int, end_us: int | None) -> Row:

@@ -17,6 +17,7 @@ _PARTS: Final = (
     "history.jsonl*",
     "faults.jsonl",
     "roles.jsonl",
+    "status.jsonl",
     "arrivals.jsonl",
     "*.json",
     "nodes/**/*",

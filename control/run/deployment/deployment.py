@@ -48,6 +48,7 @@ from labrys.control.store import dead_runs
 from labrys.control.store.files import originals
 from labrys.control.store.files.masked_logs import Mirror, store_logs
 from labrys.control.store.run_directory import RunDirectory
+from labrys.control.systems.forming import form_cluster
 from labrys.control.systems.process_system import Access, ProcessSystem
 from labrys.control.systems.roles.stack import Stack, parts_of
 from labrys.control.systems.user_code.own_file import place_of, unused_command
@@ -200,12 +201,19 @@ class Deployment:
             self.nemesis.setup()
         system.environ = {node: self.nemesis.environ(node) for node in env.nodes}
         self.started_ns = self.stage.clock_ns()
+
+        def after_first_start(part: ProcessSystem, later_nodes: Sequence[str]) -> None:
+            on_first_start(part, later_nodes)
+            if not scenario.spec.attach:  # Such a cluster is in use already.
+                outlast = partial(self.patience.outlast_role, Awaited.START_UP)
+                form_cluster(part, self._give_up, outlast)
+
         if isinstance(system, Stack):
-            system.on_first_start = on_first_start
+            system.on_first_start = after_first_start
         self.supervisor.begin()
         system.start_all()
         if not isinstance(system, Stack):
-            on_first_start(system, ())
+            after_first_start(system, ())
         self._has_booted = self.patience.await_start(system, timeout_s)
         return self._has_booted
 
@@ -298,6 +306,7 @@ class Deployment:
     def end_states(self, timeout_s: float) -> dict[str, dict[str, Any] | None]:
         """Return what each node holds once the cluster is at rest."""
         states = dict(self.system.end_states(timeout_s, give_up=self._give_up))
+        self.leaders.ask_at_rest(self._give_up)
         if not self._give_up():
             self.stage.await_rest()
         return states

@@ -16,6 +16,7 @@ from labrys.checkers.logs.marks import ENDED, STARTED, without_time
 from labrys.checkers.run.raft_log import Events
 from labrys.control.base.own_errors.watch import report_if_own
 from labrys.control.run.diagnostics.background import in_background
+from labrys.control.run.diagnostics.status_watch import AGAIN_S, StatusWatch
 from labrys.control.run.stage import Stage
 from labrys.control.store.files.log_times import wall_time
 from labrys.control.store.files.roles import (
@@ -49,25 +50,35 @@ class LeaderWatch:
         self._thread: threading.Thread | None = None
         self._leaders: Sequence[str] = ()
         self._has_failed = False
+        self._statuses = StatusWatch(stage, run_dir)
         forget_roles(run_dir)  # of a run that begins again
 
     def move_to(self, run_dir: Path) -> None:
         """Go on for another run, which continues this one from a snapshot."""
         if changes := read_roles(self._run_dir):
             append_roles(run_dir, changes)
+        self._statuses.move_to(run_dir)
         self._run_dir = run_dir
 
     def begin(self) -> None:
         """Begin to ask, unless the logs will tell, or nothing can."""
         stage, system = self._stage, self._stage.system
         has_events = system._labrys_has_events()
-        if self._is_own_store or (has_events and not stage.is_real):
+        if self._statuses.parts:
+            self._spawn(self._watch_statuses)
+        elif self._is_own_store or (has_events and not stage.is_real):
             return
-        if isinstance(system, KnowsLeaders):
+        elif isinstance(system, KnowsLeaders):
             self._spawn(lambda: self._watch(system.leaders, rest=0))
         elif has_events:
             logs = Logs(system)
             self._spawn(lambda: self._watch(lambda: logs.leaders([]), rest=_REST))
+
+    def ask_at_rest(self, give_up: Callable[[], bool]) -> None:
+        """Get the last statuses, after the clients have ended."""
+        if self._statuses.parts:
+            self.end()
+            self._statuses.ask_at_rest(give_up)
 
     def end(self) -> None:
         """Stop, before the nodes do."""
@@ -107,6 +118,21 @@ class LeaderWatch:
                 return
             self._see(leaders, asked_ns)
             wait(max(ASK_EVERY_S, rest * (stage.clock_ns() - asked_ns) / 1e9))
+
+    def _watch_statuses(self) -> None:
+        """A system whose status has no role may still have `leaders`."""
+        stage, has_roles, was_new = self._stage, False, False
+        wait = self._ended.wait if stage.is_real else stage.sleep
+        while not self._ended.is_set():
+            statuses, asked_ns = self._statuses.ask(), stage.clock_ns()
+            if self._ended.is_set():
+                return
+            is_new = self._statuses.record(statuses)
+            has_roles |= any(status.role for status in statuses)
+            if not has_roles and isinstance(system := stage.system, KnowsLeaders):
+                self._see(self._answer(system.leaders, asked_ns), asked_ns)
+            was_new = is_new and not was_new  # An endless election is not asked about all the time.
+            wait(AGAIN_S if was_new else ASK_EVERY_S)
 
     def _answer(self, ask: Callable[[], Sequence[str]], at_ns: int) -> Sequence[str]:
         try:

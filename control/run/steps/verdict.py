@@ -27,6 +27,7 @@ from labrys.control.store.files import originals
 from labrys.control.store.files.log_files import read_log_files
 from labrys.control.store.files.long_logs import logs_with_progress
 from labrys.control.store.files.roles import read_roles
+from labrys.control.store.files.statuses import read_statuses
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.store.run_state import HISTORY
 
@@ -98,6 +99,7 @@ class Judging:
             history,
             of_script=of_script,
             roles=read_roles(directory.path),
+            statuses=read_statuses(directory.path),
             say=self._journal.say,
             budget=self.limits(),
             recorded=Recorded(cut_short=ending.cut_short, standstills=ending.standstills),

@@ -105,19 +105,11 @@ class Consul(PackagedSystem, HasLimits):
         version = self._agent(node).get("Config", {}).get("Version")
         return None if version is None else str(version)
 
-    def leaders(self) -> tuple[str, ...]:
-        """Return the servers that regard themselves as leader, the one of the highest term
-        first."""
-        raft = {
-            node: agent.get("Stats", {}).get("raft", {})
-            for node, agent in on_nodes(self.nodes, self._agent).items()
-        }
-        claims = {
-            node: int(state["term"])
-            for node, state in raft.items()
-            if state.get("state") == "Leader"
-        }
-        return tuple(sorted(claims, key=lambda node: -claims[node]))
+    def poll_raft_status(self, node: str) -> dict[str, str | None]:
+        """Return what a server's Raft library says of itself."""
+        raft = self._agent(node).get("Stats", {}).get("raft", {})
+        names = {"role": "state", "commit": "commit_index", "applied": "applied_index"}
+        return {"term": raft.get("term")} | {ours: raft.get(its) for ours, its in names.items()}
 
     def end_states(
         self, timeout_s: float, *, give_up: Callable[[], bool]

@@ -4,7 +4,6 @@ A run, its faults and its checks see the `Stack`, which has all nodes. It passes
 node to the system of that node's role (see `part`), and starts the roles in their order.
 """
 
-import socket
 from collections.abc import Callable, Mapping, Sequence
 from functools import cache, partial
 from typing import Any, ClassVar, Final, TypeVar
@@ -17,22 +16,18 @@ from labrys.checkers.support.reads import is_of_run
 from labrys.control.base.choices import check_choice
 from labrys.control.base.node_names import by_role, role_of
 from labrys.control.environments.base import Environment
-from labrys.control.environments.process import State
 from labrys.control.errors import UsageError
 from labrys.control.systems.base import KeepsData, KnowsLeaders
 from labrys.control.systems.clients.asking import asks_nodes
+from labrys.control.systems.forming import STARTS_WITHIN_S, Outlast, await_listening
 from labrys.control.systems.process_system import Option, ProcessSystem
 from labrys.control.systems.roles import part as _part
 from labrys.control.systems.roles.role import HEALTHY, LISTENING, Role, hooks_of, roles_of
 from labrys.control.systems.roles.serving import roles_without_port, serving_role
-from labrys.workloads.client import UnavailableError
 
 _T = TypeVar("_T")
 _State = dict[str, Any] | None
 
-_STARTS_WITHIN_S: Final = 30.0
-_CONNECTS_WITHIN_S: Final = 1.0
-_POLL_S: Final = 0.1
 _OF_SERVING: Final = (
     *("offers", "port", "health_path", "pypi_package", "progress_within_s", "keeps_data_mib"),
     *("redirects_clients", "data_outlives_runs", "image", "releases", "bugs", "probes", "aims"),
@@ -80,8 +75,7 @@ class Stack(ProcessSystem):
             part.await_healthy(timeout_s, give_up=self.give_up)
         )
         """Waits until a role is healthy for the first time."""
-        self.outlast: Callable[[ProcessSystem, Callable[[], bool]], bool] = lambda *_: False
-        """Gives a role more time, if it can, and returns whether a condition came to hold."""
+        self.outlast: Outlast = lambda *_: False
 
     @property
     def environ(self) -> Mapping[str, Mapping[str, str]]:
@@ -178,33 +172,13 @@ class Stack(ProcessSystem):
             later = later[len(part.nodes) :]
             self.on_first_start(part, later)
             if hooks := hooks_of(self.classes[self.serving], role, LISTENING):
-                if not self._await_listening(part):
+                if not await_listening(part, self.give_up, self.outlast):
                     return
                 self._call(hooks)
-            if not self.await_start(part, _STARTS_WITHIN_S):
+            if not self.await_start(part, STARTS_WITHIN_S):
                 return
             if hooks := hooks_of(self.classes[self.serving], role, HEALTHY):
                 self._call(hooks)
-
-    def _await_listening(self, part: ProcessSystem) -> bool:
-        """False after `give_up`. Raises ClusterError with the logs of nodes that do not listen."""
-        until_s = self.monotonic_s() + max(_STARTS_WITHIN_S, part.healthy_within_s)
-        while deaf := [node for node in part.nodes if not self._listens(node)]:
-            is_over = self.give_up() or self.monotonic_s() >= until_s
-            if is_over and self.outlast(part, lambda: all(map(self._listens, part.nodes))):
-                break
-            if is_over or State.DEAD in map(part.state, deaf):
-                return part.await_healthy(0, give_up=self.give_up)
-            self.sleep(_POLL_S)
-        return True
-
-    @asks_nodes
-    def _listens(self, node: str) -> bool:
-        try:
-            socket.create_connection(self.endpoint(node), _CONNECTS_WITHIN_S).close()
-        except (OSError, UnavailableError):
-            return False
-        return True
 
     @asks_nodes
     def _call(self, hooks: Sequence[str]) -> None:

@@ -53,7 +53,7 @@ _NO_PORT: Final = False
 """Replaces `port = None`. It is a number, but a user's 0 is still refused."""
 CAPABILITIES: Final = (
     base.KnowsLeaders, base.KeepsData, base.KnowsMembers, base.HandsOver, base.ChangesMembers,
-    base.KnowsFiles,
+    base.KnowsFiles, base.FormsCluster, base.ReportsStatus,
 )  # fmt: skip
 ClassT = TypeVar("ClassT")
 loaded: dict[str, str] = {}

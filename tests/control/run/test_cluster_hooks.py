@@ -1,0 +1,83 @@
+"""`form_cluster_once` and `poll_raft_status`, in whole runs."""
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+from tests.whole_runs import labrys
+
+from labrys import table
+from labrys.control.store.files.statuses import read_statuses
+
+pytestmark = pytest.mark.integration
+
+JOINED = Path(__file__).with_name("joined") / "joined.py"
+STORED = Path(__file__).parents[2] / "released/samples/status-1.jsonl"
+REAL = [pytest.param(env, marks=pytest.mark.integration(needs=env)) for env in ("netns", "docker")]
+WITH_ROLES = """
+import joined
+from labrys.system import Role
+
+class Both(joined.Joined):
+    back = Role(joined.Joined, count=3)
+    front = Role(count=3)
+"""
+
+
+def run(folder, *words, system=JOINED, env="sim"):
+    fixed = ("--workload", "read-write", "--time-limit", "3", "--seed", "1")
+    done = labrys(
+        "test", "--system", str(system), "--env", env, "--runs-dir", str(folder), *fixed, *words
+    )
+    assert done.returncode in (0, 1, 3), done.stdout + done.stderr
+    path = (folder / "latest").resolve()
+    return done.returncode, json.loads((path / "results.json").read_text())["checkers"], path
+
+
+@pytest.mark.parametrize("env", ["sim", *REAL])
+def test_a_cluster_is_formed_once_and_its_status_names_the_leader(tmp_path, env):
+    code, checkers, path = run(tmp_path, "--faults", "kill:leader", "--nodes", "3", env=env)
+    assert code == 0, checkers
+    assert "one leader in the only term" in checkers["raft-status"]["summary"]
+    assert "state hashes agree" in checkers["raft-status"]["summary"]
+    rows = [*table(path)]
+    assert {row.node for row in rows if row.kind == "fault"} == {"n1"}
+    assert {(row.node, row.text) for row in rows if row.kind == "leader"} == {("n1", "term 2")}
+    assert "follower, term 2, applied 7, state_hash a" in [
+        row.text for row in rows if row.kind == "status" and row.node == "n3"
+    ]
+
+
+@pytest.mark.parametrize("flaw", ["two-leaders", "states-differ"])
+def test_what_no_client_sees_is_found_also_when_checked_again(tmp_path, flaw):
+    code, checkers, path = run(tmp_path, "--system-option", f"flaw={flaw}", "--faults", "none")
+    assert (code, checkers["linearizable"]["verdict"]) == (1, "valid")
+    assert {finding["kind"] for finding in checkers["raft-status"]["findings"]} == {flaw}
+    again = json.loads(labrys("check", "--json", str(path)).stdout)
+    assert again["checkers"]["raft-status"] == checkers["raft-status"]
+    assert "its status at" in (path / "report.html").read_text() + labrys("show", str(path)).stdout
+
+
+def test_a_mistake_in_the_status_is_named(tmp_path):
+    code, checkers, _ = run(tmp_path, "--system-option", "flaw=unknown-field", "--faults", "none")
+    assert code == 3
+    assert "unknown field `joins`" in checkers["raft-status"]["summary"]
+
+
+def test_each_role_is_a_cluster_of_its_own(tmp_path):
+    shutil.copytree(JOINED.parent, tmp_path, dirs_exist_ok=True)
+    service = tmp_path / "joined_service.py"
+    service.write_text(service.read_text().replace('NODE == "n1"', 'NODE.endswith("1")'))
+    (tmp_path / "both.py").write_text(WITH_ROLES)
+    code, checkers, _ = run(tmp_path / "runs", "--faults", "none", system=tmp_path / "both.py")
+    assert code == 0, checkers
+    leaders = [its["data"]["leaders"]["2"] for name, its in checkers.items() if "raft" in name]
+    assert sorted(leaders) == [["back1"], ["front1"]]
+
+
+def test_a_stored_file_of_the_first_version_is_read(tmp_path):
+    shutil.copy(STORED, tmp_path / "status.jsonl")
+    statuses = [*read_statuses(tmp_path)]
+    assert len(statuses) == len(STORED.read_text().splitlines())
+    assert statuses[0].in_words() == "leader, term 2, applied 7, state_hash a"
