@@ -39,8 +39,7 @@ from labrys.checkers.etcd.report import (
 from labrys.checkers.etcd.store import Keys, Store, Wrong, assert_found
 from labrys.checkers.etcd.watches import Watches
 from labrys.checkers.history import FOREVER
-from labrys.checkers.linearizability.object_history import at
-from labrys.checkers.wording import shown
+from labrys.checkers.wording import at, shown
 
 _STORES_MAX: Final = 1_000
 """More possible stores at a time are too many to go on."""

@@ -23,7 +23,7 @@ from labrys.checkers.linearizability.explain import (
     writes_behind,
 )
 from labrys.checkers.linearizability.headline import numbers_of, of_violation
-from labrys.checkers.linearizability.object_history import Subject, at, subjects
+from labrys.checkers.linearizability.object_history import Subject, subjects
 from labrys.checkers.linearizability.search import Stuck, Survived
 from labrys.checkers.linearizability.subject_verdict import decide_subject
 from labrys.checkers.long.together import hints, stopped, summed, those_that_count
@@ -36,6 +36,7 @@ from labrys.checkers.support.final_phases import FINAL_WRITES
 from labrys.checkers.support.long_words import without_long_words
 from labrys.checkers.text import json_text
 from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict, combine, vacuous
+from labrys.checkers.wording import at
 
 _EXPLAINED_MAX: Final = 10
 """How many invalid keys are explained at length; the others are named."""

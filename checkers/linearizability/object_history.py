@@ -3,7 +3,6 @@
 from collections.abc import Sequence
 from functools import cached_property
 
-from labrys.checkers import wording
 from labrys.checkers.budget import Budget
 from labrys.checkers.history import Operation
 from labrys.checkers.linearizability.distinct.outcome import NotApplicable
@@ -13,6 +12,7 @@ from labrys.checkers.linearizability.steps import Compiler, Steps
 from labrys.checkers.models.model import Model
 from labrys.checkers.models.narrating import Narrating, as_call
 from labrys.checkers.text import json_text
+from labrys.checkers.wording import at
 
 
 class Reading:
@@ -135,8 +135,3 @@ def subjects(
     for subject in searched:
         _ = subject.steps  # what no operation of the model is, is told now
     return found
-
-
-def at(time_ns: int) -> str:
-    """Return ` at 12.410 s`, or nothing when the time is not known."""
-    return wording.at(time_ns)

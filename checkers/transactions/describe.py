@@ -5,7 +5,6 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Final, NamedTuple
 
 from labrys.checkers.history import FOREVER
-from labrys.checkers.linearizability.object_history import at
 from labrys.checkers.text import as_key, json_text, told
 from labrys.checkers.transactions.cycles import Cycle
 from labrys.checkers.transactions.dependencies import (
@@ -20,6 +19,7 @@ from labrys.checkers.transactions.dependencies import (
 from labrys.checkers.transactions.txn import READS
 from labrys.checkers.transactions.version_order import Inferred
 from labrys.checkers.verdict import Finding
+from labrys.checkers.wording import at
 
 Reason = Callable[[Graph, Edge, str, str], Why]
 """Takes the names of the two transactions."""
