@@ -1,7 +1,8 @@
-"""Gives a node's container the shared libraries that a user's program has on this machine.
+"""Gives a container or an SSH host a user's program, and the libraries that it has on this machine.
 
 Nodes in namespaces and in the simulator use this machine's files, so their programs find every
-library. A container has only the libraries in its image.
+library. A container gets what it lacks at the usual paths. A host belongs to the user, so there
+everything goes into the node's home, and its C library and loader stay as they are.
 """
 
 import os
@@ -30,13 +31,14 @@ _MISSING: Final = re.compile(r"^\s*(\S+) => not found", re.MULTILINE)
 _TOO_OLD: Final = re.compile(r": (/\S+): version .* not found")
 _SEARCHED: Final = "/usr/lib"
 """The loader looks here last, and needs no cache for it."""
+_PATH_VARIABLE: Final = "LD_LIBRARY_PATH"
 _TIMEOUT_S: Final = 60.0
 
 
 def provide_libraries(env: Environment, node: str, uploaded: Mapping[str, bytes]) -> None:
     """Copy the libraries that the programs among these files need. Raises ClusterError."""
     programs = {path: content for path, content in uploaded.items() if content[:4] == _ELF}
-    if not (programs and _is_container(env)):
+    if not (programs and _has_own_files(env)):
         return
     with temporary_folder("programs") as folder:
         for number, content in enumerate(programs.values()):
@@ -49,22 +51,43 @@ def provide_libraries(env: Environment, node: str, uploaded: Mapping[str, bytes]
         _complete(env, node, [str(PurePosixPath(env.home(node), path)) for path in programs], here)
 
 
-def provide_program(env: Environment, node: str, argv: Sequence[str]) -> None:
-    """Copy the user's program if a command names it by its path here.
+def provide_program(env: Environment, node: str, argv: Sequence[str]) -> list[str]:
+    """Copy the user's program if a command names it by its path here, and return the command.
 
     Raises ClusterError, also for a program that was built for macOS.
     """
-    program = next((word for word in argv if word != "env" and "=" not in word), "")
+    words = list(argv)
+    program = next((word for word in words if word != "env" and "=" not in word), "")
     if is_in_control_container():
         _refuse_mach_o(env, node, program)
     is_own = program.startswith("/") and not program.startswith(_OF_DISTRIBUTION)
     # An interpreter is of no use without its other files.
     if not is_own or Path(program).name.startswith("python") or _start_of(program)[:4] != _ELF:
-        return
-    if _is_container(env) and env.run(node, f"test -e {shlex.quote(program)}").code:
-        _copy(env, node, {program: program})
-        _provide_loader(env, node, Path(program))
-        _complete(env, node, [program], _libraries_of([program]))
+        return words
+    if _has_own_files(env) and _lacks(env, node, program):
+        copy = (
+            f"{env.home(node)}/.programs{os.path.normpath(program)}" if _is_host(env) else program
+        )
+        words[words.index(program)] = copy
+        if _lacks(env, node, copy):
+            _copy(env, node, {copy: program})
+            _provide_loader(env, node, Path(program))
+            _complete(env, node, [copy], _libraries_of([program]))
+    return words
+
+
+def with_libraries(env: Environment, node: str, environ: Mapping[str, str]) -> dict[str, str]:
+    """Return these variables, and on a host the one by which a program finds its libraries."""
+    if not _is_host(env):
+        return dict(environ)
+    folders = filter(None, (environ.get(_PATH_VARIABLE), _host_folder(env, node)))
+    return {**environ, _PATH_VARIABLE: ":".join(folders)}
+
+
+def script_with_libraries(env: Environment, node: str, script: str) -> str:
+    """Return the same for a shell script."""
+    variables = with_libraries(env, node, {}).items()
+    return "".join(f"export {name}={shlex.quote(value)}; " for name, value in variables) + script
 
 
 def _refuse_mach_o(env: Environment, node: str, program: str) -> None:
@@ -82,6 +105,22 @@ def _refuse_mach_o(env: Environment, node: str, program: str) -> None:
 def _is_container(env: Environment) -> bool:
     backend = backend_of(env.name)
     return backend.uses_docker and backend.owns_processes
+
+
+def _is_host(env: Environment) -> bool:
+    return backend_of(env.name).uses_hosts
+
+
+def _has_own_files(env: Environment) -> bool:
+    return _is_container(env) or _is_host(env)
+
+
+def _host_folder(env: Environment, node: str) -> str:
+    return f"{env.home(node)}/.libraries"
+
+
+def _lacks(env: Environment, node: str, path: str) -> bool:
+    return env.run(node, f"test -e {shlex.quote(path)}").code != 0
 
 
 def _start_of(path: str) -> bytes:
@@ -103,15 +142,14 @@ def _libraries_of(programs: Sequence[str], lister: Sequence[str] = ("ldd",)) -> 
 
 def _provide_loader(env: Environment, node: str, program: Path) -> None:
     """Copy a dynamic loader that the node lacks, such as musl's or Nix's, and its libraries."""
-    loader = loaders.loader_of(program.read_bytes())
+    loader = None if _is_host(env) else loaders.loader_of(program.read_bytes())
     if loader is None or loader in _USUAL_LOADERS or not os.path.isfile(loader):
         return
     paths = {
         loader,
         *map(os.path.normpath, _libraries_of([str(program)], (loader, "--list")).values()),
     }
-    lacked = (path for path in paths if env.run(node, f"test -e {shlex.quote(path)}").code)
-    _copy(env, node, {path: path for path in lacked})
+    _copy(env, node, {path: path for path in paths if _lacks(env, node, path)})
 
 
 def _complete(
@@ -119,23 +157,34 @@ def _complete(
 ) -> None:
     """Copy libraries from `here` until the programs lack none of them on the node."""
     left = {name: path for name, path in here.items() if not loaders.OF_GLIBC.match(name)}
-    # The user's own builds keep their paths, so that the image's namesakes do not replace them.
+    # The user's own builds come first, so that the node's namesakes do not replace them.
     paths = (os.path.normpath(path) for path in left.values())
-    _copy(env, node, {path: path for path in paths if not path.startswith(_OF_DISTRIBUTION)})
-    may_replace_glibc = "libc.so.6" in here
+    own = {path: path for path in paths if not path.startswith(_OF_DISTRIBUTION)}
+    _copy_libraries(env, node, own)
+    may_replace_glibc = "libc.so.6" in here and not _is_host(env)
+    lister = script_with_libraries(env, node, f"ldd {shlex.join(programs)} 2>&1")
     while left or may_replace_glibc:
-        listed = env.run(node, f"ldd {shlex.join(programs)} 2>&1", timeout_s=_TIMEOUT_S).out
+        listed = env.run(node, lister, timeout_s=_TIMEOUT_S).out
         places = {name: f"{_SEARCHED}/{name}" for name in _MISSING.findall(listed)}
         places |= {PurePosixPath(path).name: path for path in _TOO_OLD.findall(listed)}
         wanted = {places[name]: left.pop(name) for name in places.keys() & left.keys()}
-        _copy(env, node, wanted)
+        _copy_libraries(env, node, wanted)
         if may_replace_glibc and any(map(loaders.OF_GLIBC.match, places)):
             loaders.replace_glibc(env, node, here)
             may_replace_glibc = False
         elif not wanted:
             return
         # The loader of another distribution may search other folders, but it reads this cache.
-        env.run(node, "ldconfig", timeout_s=_TIMEOUT_S)
+        if not _is_host(env):
+            env.run(node, "ldconfig", timeout_s=_TIMEOUT_S)
+
+
+def _copy_libraries(env: Environment, node: str, sources: Mapping[str, str]) -> None:
+    """Copy libraries, which are given by the paths that they would have in a container."""
+    if _is_host(env):
+        folder = _host_folder(env, node)
+        sources = {f"{folder}/{os.path.basename(at)}": source for at, source in sources.items()}
+    _copy(env, node, sources)
 
 
 def _copy(env: Environment, node: str, sources: Mapping[str, str]) -> None:
