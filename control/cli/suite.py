@@ -9,6 +9,7 @@ import click
 from labrys.control.cli.options import JOBS, JSON, RUNS_DIR, TO_THE_END, core_count
 from labrys.control.errors import UsageError
 
+_SHARE_OF_CAUSES: Final = 0.2
 _WITH_MERGE: Final = ("suite_file", "merge", "seed", "shrink", "jobs", "runs_dir", "as_json")
 
 
@@ -129,6 +130,7 @@ def suite(
         retries=retries,
         confirm=confirm,
         budget_s=budget_s,
+        for_causes_s=budget_s * _SHARE_OF_CAUSES if budget_s and shrink_s is None else 0.0,
         until_fail=until_fail,
     )
     flags = Flags(

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 
+import pytest
 from tests.control.suite.night_rig import ERROR, INVALID, UNKNOWN, VALID, Rig
 
 from labrys.checkers.verdict import Verdict
@@ -134,3 +135,11 @@ def test_until_fail_goes_on_to_the_first_that_is_invalid_or_fails() -> None:
     assert rig.started == ["a", "b", "a", "b", "a"]
     assert (rig.night.passes_begun, rig.night.stopped) == (3, UNTIL_FAIL)
     assert [run.cell.name for run in rig.night.skipped()] == ["b"]
+
+
+@pytest.mark.parametrize(("first", "started"), [(VALID, "abcd"), (ERROR, "abcd"), (INVALID, "ab")])
+def test_only_a_bug_takes_time_for_its_cause_from_the_runs(first, started) -> None:
+    rig = Rig(Policy(budget_s=35.0, for_causes_s=20.0), runs(*"abcde"), a=[first])
+    rig.run()
+    assert rig.started == [*started]
+    assert rig.night.left_s == 35.0 - 10.0 * len(started)

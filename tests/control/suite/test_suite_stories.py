@@ -13,9 +13,10 @@ from tests.released.stored import STORED
 
 from labrys.control.base.interruption import Interruption
 from labrys.control.judging.failures.causes import stored_causes
-from labrys.control.suite import stories
+from labrys.control.suite import running, stories
 from labrys.control.suite.bugs import bugs_of
 from labrys.control.suite.flags import Flags
+from labrys.control.suite.night import Policy
 from labrys.control.suite.running import suite_and_print
 
 MANY_ANOMALIES = STORED / "2209df6/results/torn-transaction/20261218T184806Z-1"
@@ -87,3 +88,23 @@ def test_causes_are_sought_after_the_results_are_written_and_within_the_time(
     assert were_finished == [True]
     assert ("examining  " in capsys.readouterr().out) is (shrink_s is None)
     assert ("because no time was left" in json.dumps(suite.summary())) is (shrink_s == 0)
+
+
+@pytest.mark.integration
+def test_a_suite_reports_the_time_of_its_search_and_keeps_it_within_the_budget(
+    tmp_path, monkeypatch
+):
+    suite, deadlines, ahead_s, monotonic = Suite(tmp_path, LOSES_WRITES), [], [0], time.monotonic
+
+    def slow(summary, folder, interruption, until_s, say):
+        deadlines.append(until_s - time.monotonic())
+        ahead_s[0] += 5000
+        return stories.with_causes(summary, folder, interruption, until_s, say)
+
+    monkeypatch.setattr(time, "monotonic", lambda: monotonic() + ahead_s[0])
+    monkeypatch.setattr(running, "with_causes", slow)
+    flags = Flags(policy=Policy(budget_s=1000))
+    assert suite_and_print(suite.file, suite.runs_dir, flags, environ={}, as_json=False) == 1
+    assert deadlines[0] < 1000
+    assert "because no time was left" in json.dumps(suite.summary())
+    assert suite.summary()["seconds"] > 5000
