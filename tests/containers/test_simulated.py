@@ -147,6 +147,19 @@ def test_certificates_of_today_are_valid_unless_the_spec_has_another_date(write_
     assert "certificate is not yet valid" in early.stdout
 
 
+@pytest.mark.parametrize("is_killed", [True, False])
+def test_only_a_stopped_container_has_no_route(write_compose, image, is_killed):
+    knock = "while :; do echo >/dev/tcp/$$at/1; sleep 1; done"
+    find = "until at=$$(getent ahostsv4 n1); do sleep 0.1; done; at=$${at%% *}"
+    command = ["bash", "-c", f"{find}; {knock}"]
+    write_compose(others={"visitor": {"image": image, "command": command}})
+    Path("plan.yaml").write_text("[{at_s: 1, hold_s: 6, kind: kill}]")
+    faults = ("--fault-plan", "plan.yaml") if is_killed else ("--faults", "none")
+    labrys("test", *OF_COMPOSE, *SHORT, "--env", "sim", "--time-limit", "9", *faults)
+    assert files_with(b"/1: Connection refused", Path("runs"))
+    assert bool(files_with(b"/1: No route to host", Path("runs"))) is is_killed
+
+
 def test_what_the_simulation_lacks_is_refused_before_the_start(write_compose):
     write_compose(volumes=["./store.py:/store.py"])
     refused = labrys(*TEST, "--faults", "power")

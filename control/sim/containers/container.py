@@ -92,6 +92,11 @@ class ContainerMachine(OwnMachine):
         return State.RUNNING if self._restart is not None else super().state
 
     @property
+    def has_interface(self) -> bool:
+        """Docker removes the interface of a container that has stopped."""
+        return self.process is not None
+
+    @property
     def is_listening(self) -> bool:
         """Whether other machines can connect to one of its ports."""
         ports = self.sockets.bound_ports.by_port.values() if self.sockets else ()

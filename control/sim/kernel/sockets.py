@@ -5,13 +5,13 @@ A guest names its sockets by odd numbers, here called links; those that it accep
 
 from collections import Counter
 from dataclasses import dataclass
-from errno import EADDRINUSE, ECONNREFUSED, ETIMEDOUT
+from errno import EADDRINUSE, ECONNREFUSED, EHOSTUNREACH, ETIMEDOUT
 from functools import partial
 from typing import Any, Final, Protocol
 
 from labrys.control.sim.kernel.bound import Bound, is_loopback
 from labrys.control.sim.kernel.held_ports import HeldPort
-from labrys.control.sim.kernel.tcp import SYN_TRIES_MAX, Connection, Host, OwnNetwork
+from labrys.control.sim.kernel.tcp import ARP_TRIES_MAX, SYN_TRIES_MAX, Connection, Host, OwnNetwork
 from labrys.control.sim.kernel.timeouts import Timeouts
 from labrys.control.sim.simulator import SECOND_NS
 
@@ -137,7 +137,16 @@ class Sockets:
         if not self._is_connecting(link):
             return
         target = self._target(host)
-        if target and self._passes(self.name, target.name) and self._passes(target.name, self.name):
+        if target and self._network.is_gone(self.name, target):
+            self._trace_loss(host, f"connect to port {port}", "no route to host")
+            if tries > ARP_TRIES_MAX:
+                del self._connecting[link]
+                self.add_event("connected", link, EHOSTUNREACH)
+            else:
+                self._connect_later(link, host, port, from_port, tries)
+        elif (
+            target and self._passes(self.name, target.name) and self._passes(target.name, self.name)
+        ):
             due_ns = self._network.arrival_ns(self.name, target.name)
             self._world.call_at(due_ns, self._meet, target, link, host, port, from_port, tries)
         else:

@@ -38,6 +38,8 @@ RESEND_NS: Final = (200 * MS_NS, SECOND_NS)
 node in a network namespace has the same maximum."""
 SYN_TRIES_MAX: Final = 7
 """After so many tries, a second apart, a connection cannot be made."""
+ARP_TRIES_MAX: Final = 3
+"""After this many tries, a second apart, Linux finds no route to a neighbor that is gone."""
 TRIES_MAX: Final = 60
 """After so many transmissions a connection breaks."""
 _SILENT_NS: Final = 924 * SECOND_NS
@@ -68,6 +70,10 @@ class Host(Protocol):
     def sockets(self) -> "Sockets | None":
         """Those of its process; None while there is none."""
 
+    @property
+    def has_interface(self) -> bool:
+        """Whether it answers at its address, if only with a refusal."""
+
 
 class OwnNetwork(BaseNetwork):
     """The network between machines with programs of the user."""
@@ -92,6 +98,11 @@ class OwnNetwork(BaseNetwork):
     def at_address_of(self, machine: Host) -> Sequence[Host]:
         """Return a machine, and all others that have its address."""
         return self.sharing.get(machine.host, (machine,))
+
+    def is_gone(self, sender: str, target: Host) -> bool:
+        """Whether nothing is at an address. labrys's own clients know that without trying."""
+        is_there = any(each.has_interface for each in self.at_address_of(target))
+        return not is_there and sender != CLIENTS
 
     def _are_peers(self, sender: str, target: str) -> bool:
         """Whether faults act between the two."""

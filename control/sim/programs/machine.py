@@ -135,6 +135,10 @@ class OwnMachine(BaseMachine[GuestProcess]):
     def sockets(self) -> Sockets | None:
         return None if self.process is None else self.process.sockets
 
+    @property
+    def has_interface(self) -> bool:
+        return True
+
     # ---- the disk -----------------------------------------------------------------------------
 
     def cut_power(self) -> None:
