@@ -43,10 +43,11 @@ nav:
   - Main jobs:
       - running.md
       - histories.md
-      - promises.md
+      - cluster.md
       - hunting.md
       - suites.md
   - Your system:
+      - promises.md
       - own-system.md
       - roles.md
       - containers.md

@@ -90,7 +90,7 @@ def test_own_system_shows_its_examples_whole_and_they_run(tmp_path: Path) -> Non
 @pytest.mark.integration(needs="native")
 def test_cluster_example_is_shown_whole_and_its_command_meets_faults(tmp_path: Path) -> None:
     example = ROOT / "docs" / "examples" / "raft_store.py"
-    assert f"```python\n{example.read_text()}```" in (ROOT / "docs/own-system.md").read_text()
+    assert f"```python\n{example.read_text()}```" in (ROOT / "docs/cluster.md").read_text()
     (tmp_path / "bin").mkdir()
     shutil.copy(Etcd._program("sim", {"version": None}), tmp_path / "bin" / "store")
     shutil.copy(example, tmp_path)

@@ -3,17 +3,18 @@
 import json
 import math
 from base64 import b64decode, b64encode
-from contextlib import closing, suppress
+from contextlib import closing
 from pathlib import Path
 from typing import ClassVar
 
-from labrys.system import DefiniteError, Fault, IndefiniteError, JsonClient, ProcessSystem
+from labrys.system import Fault, JsonClient, ProcessSystem
 
 
 class RaftStore(ProcessSystem):
     port = 2379
     offers = frozenset({"get", "put"})
     keeps_data_s = math.inf
+    progress_within_s = 20  # a healthy majority has to serve within this time
     option_defaults: ClassVar = {"snapshot-count": 100_000}
 
     @classmethod
@@ -38,17 +39,14 @@ class RaftStore(ProcessSystem):
     def data_dir(self, node):
         return f"{self.home(node)}/data"
 
+    def poll_raft_status(self, node):  # an exception means that the node does not respond
+        with closing(JsonClient(self.url(node), 0.5)) as api:
+            status = api.call("POST", "/v3/maintenance/status", {})
+        leads = status.get("leader") == status["header"]["member_id"]
+        return {"role": "leader" if leads else "follower", "applied": status["raftAppliedIndex"]}
+
     def health(self, node):  # the test begins once there is a leader
-        return None if self.status(node).get("leader") else "no leader"
-
-    def leaders(self):
-        statuses = {node: self.status(node) for node in self.nodes}
-        return [n for n, s in statuses.items() if s and s.get("leader") == s["header"]["member_id"]]
-
-    def status(self, node):
-        with suppress(DefiniteError, IndefiniteError), closing(Client(self.url(node), 0.5)) as api:
-            return api.call("POST", "/v3/maintenance/status", {})
-        return {}
+        return None if self.leaders() else "no leader"
 
     def client(self, node, access):
         return Client(self.url(node), access.timeout_s)
