@@ -29,6 +29,8 @@ BOUNDS = {
 """The most work until the finding, and until the end of the hunt."""
 UNLUCKY = {
     ("expired-lease", 1001): (Work(15, 42, 5800, 15), Work(24, 45, 17_000, 49)),
+    # The first seed already finds it, and a burst of requests then shows it without any fault.
+    ("stuck-worker", 1): (Work(3, 6, 1400, 2), Work(17, 36, 6600, 16)),
     ("crash-in-command", 1001): (Work(5, 31, 1000, 5), Work(60, 160, 5800, 60)),
     ("first-start", 1001): (Work(10, 65, 1700, 10), Work(55, 130, 5600, 55)),
     ("first-start", 2001): (Work(10, 65, 1700, 10), Work(46, 160, 4400, 46)),
