@@ -6,7 +6,7 @@ from labrys.control.sim.kernel.sockets import Sockets
 class Node:
     """Machine and guest in one; it has TCP and UDP on port 80."""
 
-    is_alive = True
+    is_alive = has_interface = True
 
     def __init__(self, name, network):
         self.name = self.host = name
