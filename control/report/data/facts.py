@@ -3,6 +3,8 @@
 from collections.abc import Sequence
 from typing import Any
 
+from msgspec.structs import replace
+
 from labrys.checkers.verdict import Finding
 from labrys.control.report.anomaly import Fact
 from labrys.control.report.data.linearizations import integers
@@ -24,8 +26,15 @@ def facts(
     else:
         found = [_of(row, drawn) for row in timeline.rows(finding.ops)]
     if isinstance(ended_ns := finding.data.get("ended_ns"), int):
-        found.append(Fact("exited", ended_ns // 1000, node=str(finding.data.get("node"))))
+        ended = Fact("exited", ended_ns // 1000, node=str(finding.data.get("node")))
+        found = [*(_not_after(fact, ended) for fact in found), ended]
     return sorted(found, key=lambda fact: (fact.at is None, fact.at))
+
+
+def _not_after(fact: Fact, ended: Fact) -> Fact:
+    """The last lines of a process can arrive after it has exited."""
+    is_late = fact.line and fact.node == ended.node and (fact.at or 0) > (ended.at or 0)
+    return replace(fact, at=ended.at) if is_late else fact
 
 
 def _fact(
