@@ -243,7 +243,7 @@ def test_the_filter_is_the_same_as_in_the_terminal(page: Page, report: str) -> N
     run = Path(report.removeprefix("file://")).parent
     for terms in (
         *("duration:>20ms", "duration<=0.02 f:cas", "-duration:>=1s", "outcome:fail,open"),
-        *("value:115", "value:null", "-node:n3 thread:2", "error:timeout", "op:2409", "WRITE"),
+        *("value:115", "value:null", "-node:n1 thread:2", "error:timeout", "op:2409", "WRITE"),
     ):
         page.get_by_label("filter operations").fill(terms)
         expected = len(labrys.table(run, f"kind:op {terms}"))
