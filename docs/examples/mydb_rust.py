@@ -19,6 +19,6 @@ class MyDb(mydb.MyDb):
         source = Path(__file__).with_name("mydb_client.rs")
         program = source.with_suffix("")
         if not program.exists() or program.stat().st_mtime < source.stat().st_mtime:
-            build = ["rustc", "--edition=2021", source.name]
+            build = ["rustc", "--edition=2024", source.name]
             if subprocess.run(build, cwd=source.parent, check=False).returncode:
                 raise MachineError(f"rustc cannot build {source}")

@@ -49,7 +49,7 @@ def test_a_node(row, assert_cell):
 @pytest.fixture(scope="module")
 def built(project):
     """Before the place `ssh` changes the home, in which rustc finds its toolchain."""
-    subprocess.run(["rustc", "--edition=2021", "mydb_client.rs"], cwd=project, check=True)
+    subprocess.run(["rustc", "--edition=2024", "mydb_client.rs"], cwd=project, check=True)
     return project
 
 

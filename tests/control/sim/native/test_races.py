@@ -25,7 +25,7 @@ COMPILERS = {
     "library": ["cc", "-O2", "-w", "-pthread", "-shared", "-fPIC", SOURCES / "races.c"],
     "exchanges": ["cc", "-O2", "-pthread", SOURCES / "exchanges.c"],
     "crowd": ["cc", "-O2", "-w", "-pthread", SOURCES / "crowd.c"],
-    "rust": ["rustc", "-O", "-Ctarget-feature=+crt-static", SOURCES / "races.rs"],
+    "rust": ["rustc", "--edition=2024", "-O", "-Ctarget-feature=+crt-static", SOURCES / "races.rs"],
     "go": ["go", "build", "-ldflags=-s", SOURCES / "races.go"],
 }
 WITH_LIBRARY = "import ctypes, sys; ctypes.CDLL(sys.argv[1]).run(b'mutex', sys.argv[2].encode())"
