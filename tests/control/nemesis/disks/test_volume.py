@@ -6,7 +6,7 @@ import time
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from labrys.control.nemesis.disks.volume import (
@@ -159,28 +159,42 @@ def test_kept_is_all_as_it_was(steps: list[tuple[Any, ...]]) -> None:
     assert contents(plain.volume) == before
 
 
+def is_torn_well(found: bytes, old: bytes, new: bytes, unsynced: str) -> bool:
+    """Whether a file has a part of the changes from `old` to `new`, in whole sectors."""
+    size = len(found)
+    low, high = sorted((len(old), len(new)))
+    if not low <= size <= high or not (size in (low, high) or size % SECTOR_BYTES == 0):
+        return False
+    for start in range(0, size, SECTOR_BYTES):
+        end = min(start + SECTOR_BYTES, size)
+        either = {part[start:end].ljust(end - start, b"\0") for part in (old, new)}
+        mixed = new[start:end] + old[start + len(new[start:end]) : end]
+        if found[start:end] not in {*either, mixed}:
+            return False
+    is_appended = unsynced == TEAR and len(new) > len(old)
+    return not is_appended or found[len(old) :] == new[len(old) : size]  # data before the size
+
+
 @settings(max_examples=300)
+@example(
+    [("create", b"c"), ("sync names",), ("resize", b"c", 1), ("write", b"c", 0, 2, 1)], TEAR, 1
+)
 @given(_STEPS, st.sampled_from([TEAR, HOLES]), st.integers(0, 9))
 def test_files_are_torn_at_the_borders_of_sectors_only(
     steps: list[tuple[Any, ...]], unsynced: str, seed: int
 ) -> None:
     plain = Plain().played(steps)
     plain.do(("sync names",))
-    before = {name: (plain.durable[f], bytes(f.content)) for name, f in plain.now.items()}
+    before = {name: ([plain.durable[f]], bytes(f.content)) for name, f in plain.now.items()}
+    # Truncations and extensions that are still in the journal can survive without any data.
+    for name, file in plain.now.items():
+        olds = before[name][0]
+        for _, _, size in (each for each in plain.resizes if each[0] is file):
+            olds.append(olds[-1][:size].ljust(size, b"\0"))
     plain.volume.power_failure(unsynced, str(seed))
     for name, found in contents(plain.volume).items():
-        old, new = before[name]
-        size = len(found)
-        low, high = sorted((len(old), len(new)))
-        assert low <= size <= high
-        assert size in (len(old), len(new)) or size % SECTOR_BYTES == 0
-        for start in range(0, size, SECTOR_BYTES):
-            end = min(start + SECTOR_BYTES, size)
-            either = {part[start:end].ljust(end - start, b"\0") for part in (old, new)}
-            mixed = new[start:end] + old[start + len(new[start:end]) : end]
-            assert found[start:end] in {*either, mixed}
-        if unsynced == TEAR and len(new) > len(old):
-            assert found[len(old) :] == new[len(old) : size], "data comes before the size"
+        olds, new = before[name]
+        assert any(is_torn_well(found, old, new, unsynced) for old in olds), name
 
 
 def test_every_fate_of_a_torn_file_is_met() -> None:
