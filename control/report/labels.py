@@ -22,6 +22,7 @@ _TOLD_ELSEWHERE: Final = (
     "optional",
     "also",
     "others",
+    "rejects",
 )
 """Parameters that stand beside the plan, or that say how rather than what."""
 SHORT_NAMES: Final = {"read": "r", "write": "w"}
@@ -113,6 +114,8 @@ def plan_text(plan: Mapping[str, Any], nodes: Sequence[str]) -> str:
         shape = str(plan.get("shape"))
         is_of_some = "." in shape or "/" in shape  # `db.halves`, `app/db`: the rest reach all
         words.append(_in_roles(grudge_text(grudge, () if is_of_some else nodes), nodes))
+    if plan.get("rejects"):
+        words.append("no route to host")
     return "  ".join(word for word in words if word)
 
 

@@ -61,6 +61,9 @@ _BY_DEFAULT_TURN: Final = 1
 _ISOLATE_ONE: Final = "isolate-one"
 _OF_THREE: Final = ("majorities-ring", "bridge")
 """Shapes that cut nothing among fewer nodes."""
+REJECTS: Final = "rejects"
+"""In a plan: connecting across the partition fails with "No route to host", instead of hanging."""
+_REJECTING_EVERY: Final = 3
 
 
 class PartitionOptions(Options, frozen=True, forbid_unknown_fields=True, kw_only=True):
@@ -102,7 +105,7 @@ class Partition(WaitingFault, RuleFault):
     kind = "partition"
     start_f = "start-partition"
     stop_f = "stop-partition"
-    mechanism = "iptables DROP by source, chain LABRYS"
+    mechanism = "iptables DROP or REJECT by source, chain LABRYS"
     evidence = "packets dropped"
     undo_description = "flushing the chain"
     options_type = PartitionOptions
@@ -128,20 +131,24 @@ class Partition(WaitingFault, RuleFault):
         """False if the test names its shapes, even if it names all of them."""
         self.backends: dict[str, str] = {}
         """By node: what drops the packets, such as a version of iptables. Known after `set_up`."""
-        self._drops: Mapping[str, frozenset[str]] = {}
-        """By node: the peers that it does not hear now."""
+        self._can_reject = False
+        self._drops: Mapping[str, net.Drop] = {}
+        """By node: the rule that it has now."""
 
     def plan(self, turn: int, seed: str) -> dict[str, Any]:
         """Return the shape, and the event if there is one."""
-        word = self._shape_of(turn, seed, _ISOLATED_BY_TURN)
-        return self._cut(word, turn, seed) | self._draw_event(turn, seed)
+        return self._plan_of(self._shape_of(turn, seed, _ISOLATED_BY_TURN), turn, seed)
 
     def scheduled_plan(self, turn: int, seed: str) -> dict[str, Any]:
         plan = self.plan(turn, seed)
         word = self._shape_of(turn, seed, _BY_DEFAULT_TURN)
         if not self._has_default_shapes or word == self._shape_of(turn, seed, _ISOLATED_BY_TURN):
             return plan
-        return self._cut(word, turn, seed) | self._draw_event(turn, seed)
+        return self._plan_of(word, turn, seed)
+
+    def _plan_of(self, word: str, turn: int, seed: str) -> dict[str, Any]:
+        how = {} if (turn + 1) % _REJECTING_EVERY else {REJECTS: True}
+        return self._cut(word, turn, seed) | how | self._draw_event(turn, seed)
 
     def _cut(self, word: str, turn: int, seed: str) -> dict[str, Any]:
         """Return `{"shape":..., "grudge":...}`, or with a `fallback` for shapes around a leader."""
@@ -179,6 +186,8 @@ class Partition(WaitingFault, RuleFault):
             else:
                 grudge = sides.settle(word, self.env.nodes, settled)
             settled["grudge"] = grudges.to_json(grudge)
+        if not (settled.get(REJECTS) and self._can_reject):
+            settled.pop(REJECTS, None)
         settled["mechanism"] = ", ".join(sorted(set(self.backends.values())))
         grudge = grudges.from_json(settled["grudge"])
         roles = {role_of(each) for node in grudge for each in (node, *grudge[node])}
@@ -194,8 +203,9 @@ class Partition(WaitingFault, RuleFault):
         before, self._drops = _joined(self._others), _joined([*self._others, planned])
         kept = {node for node in before if before[node] == self._drops[node]} | {*self._frozen}
         errors = self._set_rules([node for node in self.env.nodes if node not in kept])
+        verb = "rejects" if planned.plan.get(REJECTS) else "drops"
         done = {
-            node: f"drops packets from {', '.join(sorted(drops))}"
+            node: f"{verb} packets from {', '.join(sorted(drops))}"
             for node, drops in grudge.items()
             if node not in errors
         }
@@ -210,7 +220,7 @@ class Partition(WaitingFault, RuleFault):
 
     def _set_rules(self, nodes: Sequence[str]) -> dict[str, str]:
         """Make these nodes drop what they have to, and return the errors."""
-        rules = {node: net.Drop(self._drops.get(node, frozenset())) for node in nodes}
+        rules = {node: self._drops.get(node, net.Drop(frozenset())) for node in nodes}
         return self._each(rules, lambda node: self._net.impair(node, rules[node]))[1]
 
     def acts_on(self, planned: Planned) -> Collection[str]:
@@ -219,15 +229,18 @@ class Partition(WaitingFault, RuleFault):
     def set_up(self) -> None:
         """Prepare the network. Raises MachineError if it cannot drop packets."""
         self.backends = self._net.prepare(self._net_kind)
+        self._can_reject = isinstance(self._net, net.Rejecting) and self._net.can_reject()
 
 
-def _joined(partitions: Iterable[Planned]) -> dict[str, frozenset[str]]:
-    """Return the peers that each node does not hear under all these partitions, if it has any."""
-    drops: dict[str, frozenset[str]] = {}
+def _joined(partitions: Iterable[Planned]) -> dict[str, net.Drop]:
+    """Return the rule of each node that does not hear some peers under all these partitions."""
+    drops: dict[str, net.Drop] = {}
     for planned in partitions:
         for node, peers in grudges.from_json(planned.plan["grudge"]).items():
             if peers:
-                drops[node] = peers.union(drops.get(node, ()))
+                old = drops.get(node, net.Drop(frozenset()))
+                rejected = old.rejected | peers if planned.plan.get(REJECTS) else old.rejected
+                drops[node] = net.Drop(old.peers | peers, rejected)
     return drops
 
 

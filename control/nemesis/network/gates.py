@@ -135,6 +135,10 @@ class Gates(IptablesNet):
             return dict.fromkeys(self._env.nodes, _MECHANISM)
         return super().prepare(kind)
 
+    def can_reject(self) -> bool:
+        """See `Rejecting`. A gate holds the packets of a cut link instead."""
+        return False
+
     def impair(self, node: str, rule: Rule) -> None:
         """See `Net`. The gates of the senders carry it out."""
         if not isinstance(rule, Drop | Delay):

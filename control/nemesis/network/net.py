@@ -20,6 +20,8 @@ class Drop(Struct, frozen=True):
 
     kind: ClassVar[str] = "partition"
     peers: frozenset[str]
+    rejected: frozenset[str] = frozenset()
+    """The peers that get "No route to host" in return, on a network that is `Rejecting`."""
 
 
 class Lose(Struct, frozen=True):
@@ -147,3 +149,11 @@ class Net(Protocol):
 
     def close(self, kind: str) -> None:
         """Remove all that `prepare` and rules of a kind left. Safe at any time."""
+
+
+@runtime_checkable
+class Rejecting(Protocol):
+    """A `Net` that may be able to tell a sender that its packet was dropped."""
+
+    def can_reject(self) -> bool:
+        """Whether that works on all nodes. Call it after `prepare`."""

@@ -19,6 +19,7 @@ from labrys.control.nemesis.events.background import BACKGROUND
 from labrys.control.nemesis.events.waiting import WaitingFault
 from labrys.control.nemesis.faults.age import UNTIL_TIMER
 from labrys.control.nemesis.faults.answers import CUT, FIELDS_OF_CUT, Answers, asks_for_cut
+from labrys.control.nemesis.faults.partition import REJECTS
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.targets.nodes import WITH_LEADER, WITHOUT_LEADER
 from labrys.control.nemesis.targets.target_words import roles_of
@@ -37,7 +38,7 @@ _OF_DISKS: Final = ("expire_s", "names", "lie", "writeback_ms")
 """The options of `power` that set up the disks for the whole run."""
 _OPTIONAL: Final = frozenset(
     {"role", "also", "towards", "others", "flush_set_up", *_OF_DISKS, "move"}
-    | {BACKGROUND, COMMAND, events.DURING, events.DELAY, UNTIL_TIMER, "steps_max"}
+    | {BACKGROUND, COMMAND, events.DURING, events.DELAY, UNTIL_TIMER, "steps_max", REJECTS}
 )
 """The fields that a plan has only for some words of its options, or as a part of a move or an
 episode."""

@@ -57,7 +57,14 @@ class _Commands:
     def partition(self) -> _Pairs:
         grudge = self._plan.get("grudge")
         for node in self._known(grudge) if isinstance(grudge, Mapping) else ():
-            yield from self._drop(node, self._known(self._plan["grudge"][node]))
+            sources = self._known(self._plan["grudge"][node])
+            if sources and self._plan.get("rejects"):
+                error = "host-unreachable"
+                yield self._rule(node, f"INPUT -p icmp --icmp-type {error} -j ACCEPT")
+                reject = f"-j REJECT --reject-with icmp-{error}"
+                yield self._rule(node, f"INPUT -s {self._addresses(sources)} {reject}")
+            else:
+                yield from self._drop(node, sources)
 
     def flap(self) -> _Pairs:
         rules = [rule for node in self._targets for rule in self._drop(node, self._peers(node))]

@@ -19,6 +19,8 @@ def beginning(fault: Fault, roles: Roles, nodes: Sequence[str]) -> str:
     text = _filled(words.begin, fault, roles)
     if words is KINDS["partition"].instructions and isinstance(plan.get("grudge"), Mapping):
         text = _partition(plan["grudge"], roles, nodes) or text
+        if plan.get("rejects"):
+            text += ', so that connecting fails with "No route to host"'
     elif words.has_details:
         details = [f"{node} {done}" for node, done in fault.done.items()]
         details.append(plan_text({n: it for n, it in plan.items() if n not in _TIMING}, nodes))

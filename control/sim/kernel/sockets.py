@@ -140,10 +140,13 @@ class Sockets:
         if target and self._network.is_gone(self.name, target):
             self._trace_loss(host, f"connect to port {port}", "no route to host")
             if tries > ARP_TRIES_MAX:
-                del self._connecting[link]
-                self.add_event("connected", link, EHOSTUNREACH)
+                self._find_no_route(link)
             else:
                 self._connect_later(link, host, port, from_port, tries)
+        elif target and self._is_rejected(target.name):
+            self._trace_loss(host, f"connect to port {port}", "no route to host")
+            due_ns = self._network.arrival_ns(self.name, target.name)
+            self._world.call_at(due_ns, self._find_no_route, link)
         elif (
             target and self._passes(self.name, target.name) and self._passes(target.name, self.name)
         ):
@@ -238,6 +241,15 @@ class Sockets:
     def _passes(self, sender: str, target: str) -> bool:
         network = self._network
         return not (network.is_lost(sender, target) or network.is_congested(sender, target))
+
+    def _is_rejected(self, target: str) -> bool:
+        """Whether a partition rejects a packet to a machine; counts the packet if so."""
+        return self._network.rejects(self.name, target) and self._network.drops(self.name, target)
+
+    def _find_no_route(self, link: int) -> None:
+        if self._is_connecting(link):
+            del self._connecting[link]
+            self.add_event("connected", link, EHOSTUNREACH)
 
     def _is_connecting(self, link: int) -> bool:
         return self._guest.is_alive and link in self._connecting

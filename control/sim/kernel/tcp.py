@@ -16,7 +16,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from labrys.control.base.transcript.traffic import Exchange
-from labrys.control.nemesis.network.net import Counters, Cut, Fragment, Mute, Rule, Silence
+from labrys.control.nemesis.network.net import Counters, Cut, Drop, Fragment, Mute, Rule, Silence
 from labrys.control.sim.kernel.cut_response import CutResponse
 from labrys.control.sim.kernel.held_ports import HeldPort, TimeWait
 from labrys.control.sim.kernel.programs.exchanges import Exchanges
@@ -104,6 +104,21 @@ class OwnNetwork(BaseNetwork):
         is_there = any(each.has_interface for each in self.at_address_of(target))
         return not is_there and sender != CLIENTS
 
+    def can_reject(self) -> bool:
+        """See `Rejecting`."""
+        return True
+
+    def rejects(self, sender: str, target: str) -> bool:
+        """Whether a partition returns an error for a packet, and the sender does not drop that."""
+        rejected = self._rejected
+        hears_error = rejected.get(sender) or target not in self.grudge.get(sender, ())
+        return sender in rejected.get(target, ()) and bool(hears_error)
+
+    @cached_property
+    def _rejected(self) -> dict[str, frozenset[str]]:
+        """By node: the peers whose packets it rejects."""
+        return {}
+
     def _are_peers(self, sender: str, target: str) -> bool:
         """Whether faults act between the two."""
         outsiders = self.outsiders
@@ -150,8 +165,12 @@ class OwnNetwork(BaseNetwork):
             self._resize_send_buffers()
         elif isinstance(rule, Silence):
             self._silence(node, Random(rule.seed))
+        elif isinstance(rule, Drop):
+            self._rejected[node] = rule.rejected
 
     def clear(self, node: str, kind: str) -> Counters:
+        if kind == Drop.kind:
+            self._rejected.pop(node, None)
         if kind == Silence.kind and node in self._silenced_peers:
             return {"connections": {self._silenced_peers.pop(node): 1}}
         if kind != Fragment.kind or not self._fragmenting.pop(node, None):

@@ -405,7 +405,9 @@ def test_setup_heals_without_starting_anything(rig: Rig) -> None:
     rig.nemesis.setup()
     assert rig.system.nodes_of("start") == []
     assert rig.system.states["n2"] is State.RUNNING
-    assert all(":LABRYS" in rig.env.scripts[node][-1] for node in FIVE)
+    for *_, healing, trial in map(rig.env.scripts.get, FIVE):
+        assert ":LABRYS" in healing
+        assert "-D LABRYS" in trial, "the rule that tries REJECT is removed again"
 
 
 def test_second_fault_of_a_kind_ends_the_first(rig: Rig) -> None:

@@ -53,6 +53,41 @@ def test_chain_is_replaced_as_a_whole_and_only_that_chain() -> None:
     assert "-t nat" not in script
 
 
+def rejecting(cut: Partition, node: str) -> Planned:
+    cut.set_up()
+    return cut.settle({**isolating(node).plan, "rejects": True})
+
+
+def test_every_third_partition_rejects() -> None:
+    cut = partition(FakeEnvironment())
+    for plan in (cut.plan, cut.scheduled_plan):
+        assert [turn for turn in range(7) if plan(turn, "1").get("rejects")] == [2, 5]
+
+
+def test_a_rejecting_partition_lets_only_its_errors_pass() -> None:
+    cut = partition(env := FakeEnvironment())
+    outcome = cut.apply(rejecting(cut, "n2"))
+    assert rules(env.scripts["n1"][-1]) == [
+        "-A LABRYS -p icmp --icmp-type host-unreachable -j RETURN",
+        "-A LABRYS -s 10.213.0.2 -j REJECT --reject-with icmp-host-unreachable",
+    ]
+    assert outcome.done["n1"] == "rejects packets from n2"
+
+
+def test_a_kernel_without_reject_drops_and_the_ledger_says_so(monkeypatch) -> None:
+    cut, run = partition(env := FakeEnvironment()), FakeEnvironment.run
+
+    def without_module(self, node, script, **more):
+        is_missing = node == "n3" and "REJECT" in script
+        return Output(4, "", "not supported") if is_missing else run(self, node, script, **more)
+
+    monkeypatch.setattr(FakeEnvironment, "run", without_module)
+    planned = rejecting(cut, "n2")
+    assert "rejects" not in planned.plan
+    assert cut.apply(planned).done["n1"] == "drops packets from n2"
+    assert rules(env.scripts["n1"][-1]) == ["-A LABRYS -s 10.213.0.2 -j DROP"]
+
+
 def test_node_without_a_grudge_gets_an_empty_chain() -> None:
     env = FakeEnvironment()
     planned = Planned(targets=("n1",), plan={"shape": "x", "grudge": {"n1": ["n2"]}})
