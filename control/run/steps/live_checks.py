@@ -1,15 +1,19 @@
 """Ends a run at its first violation, and reconciles that with the checks at its end."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 
+from labrys.checkers.checker import Evidence
 from labrys.checkers.logs.checker import LogPatterns
 from labrys.checkers.long.long_history import LongHistory
 from labrys.checkers.op import NEMESIS, Op
+from labrys.checkers.run import liveness
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.judging import judge
 from labrys.control.judging.live import Onlooker
+from labrys.control.judging.live_stalls import LiveStalls
 from labrys.control.judging.rules import expiry
 from labrys.control.judging.rules.lifetimes import may_expire, starts_expiry
+from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run.deployment.deployment import Deployment
 from labrys.control.run.deployment.early_crashes import EarlyCrashes
 from labrys.control.run.steps.journal import Journal
@@ -29,15 +33,23 @@ class LiveChecks:
         journal: Journal,
         stop: Stop,
         *,
+        standstills: Sequence[tuple[int, int]],
         to_the_end: bool,
     ) -> None:
-        """`recorded` returns the history so far."""
+        """`recorded` returns the history so far. `standstills` grows during the run."""
         self._scenario = scenario = deployment.scenario
         self._deployment = deployment
         self._journal = journal
         self._stop = stop
         self._crashes = EarlyCrashes(deployment, directory, recorded)
         self._ends_at_crash = not to_the_end
+        self._stalls: LiveStalls | None = None
+        self._has_seen_stall = False
+        if scenario.progress_within_s:
+            self._stalls = LiveStalls(
+                judge.liveness_checker(scenario),
+                lambda: Evidence([*read_ledger(directory.ledger)], standstills=[*standstills]),
+            )
         deployment.crashes.on_crash = self._end_at_crash
         self._onlooker = (
             None
@@ -76,6 +88,9 @@ class LiveChecks:
         has_restarts = self._deployment.supervisor.restarts
         if has_restarts and onlooker.is_open and op.is_client and (crash := self._crashes.look()):
             onlooker.convict_crash(crash)
+        if self._stalls and onlooker.is_open and op.is_client and (stall := self._stalls.see(op)):
+            self._has_seen_stall = True
+            onlooker.convict_stall(stall)
         if starts_expiry(self._scenario, op):
             onlooker.close()
 
@@ -100,6 +115,9 @@ class LiveChecks:
         """If the run was stopped at a violation, return what that has turned out to be instead."""
         if self.violation is not None and expiry.NAME in checkers:
             return "a possible expiry"
+        progress = checkers.get(liveness.NAME)
+        if self._has_seen_stall and progress and progress.verdict is not Verdict.INVALID:
+            return "a possible stall"
         logs = checkers.get(LogPatterns.name)
         is_excused = self._has_seen_crash and logs and logs.verdict is not Verdict.INVALID
         return "a harmless exit" if is_excused else None
@@ -111,7 +129,8 @@ class LiveChecks:
         if self.violation is None:
             return checkers
         main = next(iter(checkers.values()))
-        if main.verdict is Verdict.VALID and not (expiry.NAME in checkers or self._has_seen_crash):
+        is_of_history = not (self._has_seen_crash or self._has_seen_stall)
+        if main.verdict is Verdict.VALID and is_of_history and expiry.NAME not in checkers:
             self._journal.failures.append(
                 "the live check found a violation that the final check did not; this is a bug in "
                 f"labrys: {self.violation}"

@@ -1,0 +1,66 @@
+"""A run ends once its promise of progress is broken, and only then."""
+
+import json
+from pathlib import Path
+
+import pytest
+from tests.whole_runs import labrys
+
+from labrys.checkers.checker import Evidence
+from labrys.control.cli.main import main
+from labrys.control.judging.live_stalls import LiveStalls
+
+pytestmark = pytest.mark.integration(needs="simulator")
+
+MYDB = Path(__file__).parents[3] / "control/systems/example/mydb.py"
+SPEC = f"""
+system: {MYDB}
+system_options: {{strict: true}}
+workload: read-write
+nodes: 3
+seed: 1
+rate: 10
+progress_within: 6
+time_limit: 24
+fault_plan: [{{at_s: 1, hold_s: 20, kind: pause, options: {{targets: [PAUSED]}}}}]
+"""
+
+
+def command(folder, paused, *words):
+    (spec := folder / "test.yaml").write_text(SPEC.replace("PAUSED", paused))
+    return ["test", str(spec), "--runs-dir", str(folder / "runs"), "--env", "sim", *words]
+
+
+def results_in(folder):
+    return json.loads((folder / "runs/latest/results.json").read_text())
+
+
+@pytest.mark.parametrize("env", ["sim", pytest.param("netns", marks=pytest.mark.nightly)])
+def test_the_faults_end_soon_after_the_promised_time(tmp_path, env):
+    """The only primary is paused, and the two other nodes serve nothing."""
+    done = labrys(*command(tmp_path, "n1", "--env", env))
+    results = results_in(tmp_path)
+    assert (done.returncode, results["errors"]) == (1, []), done.stdout
+    assert results["ended_at_violation"]
+    assert 6 < results["checkers"]["liveness"]["data"]["stall"]["seconds"] < 12
+    assert labrys("check", str(tmp_path / "runs/latest")).returncode == 1
+
+
+def test_to_the_end_shows_the_whole_stall(tmp_path):
+    assert labrys(*command(tmp_path, "n1", "--to-the-end")).returncode == 1
+    assert results_in(tmp_path)["checkers"]["liveness"]["data"]["stall"]["seconds"] > 18
+
+
+def test_a_wait_without_a_healthy_majority_ends_nothing(tmp_path):
+    done = labrys(*command(tmp_path, "all"))
+    assert done.returncode == 0, done.stdout
+    assert not results_in(tmp_path).get("ended_at_violation")
+
+
+def test_a_stall_that_the_final_check_does_not_confirm_is_no_verdict(tmp_path, monkeypatch, capsys):
+    init = LiveStalls.__init__
+    monkeypatch.setattr(LiveStalls, "__init__", lambda self, test, _: init(self, test, Evidence))
+    with pytest.raises(SystemExit) as ended:  # Without the faults, every node seems healthy.
+        main(command(tmp_path, "all"))
+    assert ended.value.code == 0
+    assert "only a possible stall; beginning again" in "".join(capsys.readouterr())
