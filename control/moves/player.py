@@ -64,14 +64,15 @@ class Player:
         dead_after_s: float,
         is_stopped: Callable[[], bool],
         is_supervised: Callable[[str], bool],
+        ask_status: Callable[[Collection[str]], None],
     ) -> None:
         """`started_ns` is when the nodes were started. A cluster that has to serve is given up
         after `dead_after_s` without a write. The exit of a node ends the moves, unless it
-        `is_supervised`."""
+        `is_supervised`. `ask_status` records the Raft status of some nodes."""
         assert isinstance(scenario.timing, Moves)
         self._scenario, self._record = scenario, wiring.record
         self._is_stopped, self._is_supervised = is_stopped, is_supervised
-        self._nodes, self._system = nodes, system
+        self._nodes, self._system, self._ask_status = nodes, system, ask_status
         self._world = world = nodes.world
         self._members = scenario.timing.members
         self._faults = Injector(world, nemesis, wiring.record)
@@ -302,6 +303,9 @@ class Player:
             self._asking.read_everywhere([*away, *self._askable], awake)
         elif move.read_last:
             self._asking.read_last(move, nodes, away)
+            if not self._scenario.spec.no_invariants:  # The next move may depose this leader.
+                with self._world.outside():
+                    self._ask_status(self._majority)
 
     def _reunite(self, *, had_to_serve: bool) -> bool:
         """Undo all faults, since the majority takes no write. It may need all nodes for that."""

@@ -1,6 +1,6 @@
 """Asks the nodes of a system that has `poll_raft_status`."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, TypeAlias, cast
 
@@ -27,9 +27,9 @@ class _Reported(msgspec.Struct, forbid_unknown_fields=True):
     state_hash: str | int | None = None
 
 
-def statuses_of(system: "ProcessSystem") -> dict[str, Status]:
-    """Ask all nodes at once. The caller fills in `time` and `starts`."""
-    return on_nodes(system.nodes, partial(_status, cast(ReportsStatus, system)))
+def statuses_of(system: "ProcessSystem", nodes: Sequence[str]) -> dict[str, Status]:
+    """Ask these nodes at once. The caller fills in `time` and `starts`."""
+    return on_nodes(nodes, partial(_status, cast(ReportsStatus, system)))
 
 
 def leading(statuses: Mapping[str, Status]) -> tuple[str, ...]:
@@ -40,7 +40,7 @@ def leading(statuses: Mapping[str, Status]) -> tuple[str, ...]:
 
 def leaders(self: "ProcessSystem") -> tuple[str, ...]:
     """The method `leaders` of a system that has only a status."""
-    return leading(statuses_of(self))
+    return leading(statuses_of(self, self.nodes))
 
 
 def _status(system: ReportsStatus, node: str) -> Status:

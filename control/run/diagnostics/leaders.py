@@ -7,7 +7,7 @@ hunts included: the questions are messages too, and a seed must give the same ru
 
 import re
 import threading
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from datetime import datetime
 from pathlib import Path
 from typing import Final
@@ -45,12 +45,13 @@ class LeaderWatch:
     def __init__(self, system: str, stage: Stage, run_dir: Path) -> None:
         self._stage = stage
         self._run_dir = run_dir
-        self._is_own_store = system == SIMULATED
+        # The simulator checks raftkv's state at every step, and its log has every change of role.
+        self._is_seen_inside = system == SIMULATED and not stage.is_real
         self._ended = threading.Event()
         self._thread: threading.Thread | None = None
         self._leaders: Sequence[str] = ()
         self._has_failed = False
-        self._statuses = StatusWatch(stage, run_dir)
+        self._statuses = StatusWatch(stage, run_dir, is_needed=not self._is_seen_inside)
         forget_roles(run_dir)  # of a run that begins again
 
     def move_to(self, run_dir: Path) -> None:
@@ -66,13 +67,17 @@ class LeaderWatch:
         has_events = system._labrys_has_events()
         if self._statuses.parts:
             self._spawn(self._watch_statuses)
-        elif self._is_own_store or (has_events and not stage.is_real):
+        elif self._is_seen_inside or (has_events and not stage.is_real):
             return
         elif isinstance(system, KnowsLeaders):
             self._spawn(lambda: self._watch(system.leaders, rest=0))
         elif has_events:
             logs = Logs(system)
             self._spawn(lambda: self._watch(lambda: logs.leaders([]), rest=_REST))
+
+    def ask_now(self, nodes: Collection[str]) -> None:
+        """Get the statuses of these nodes, and wait for them."""
+        self._statuses.ask_now(nodes)
 
     def ask_at_rest(self, give_up: Callable[[], bool]) -> None:
         """Get the last statuses, after the clients have ended."""
@@ -121,15 +126,13 @@ class LeaderWatch:
 
     def _watch_statuses(self) -> None:
         """A system whose status has no role may still have `leaders`."""
-        stage, has_roles, was_new = self._stage, False, False
+        stage, was_new = self._stage, False
         wait = self._ended.wait if stage.is_real else stage.sleep
         while not self._ended.is_set():
-            statuses, asked_ns = self._statuses.ask(), stage.clock_ns()
+            is_new, asked_ns = self._statuses.poll(self._ended.is_set), stage.clock_ns()
             if self._ended.is_set():
                 return
-            is_new = self._statuses.record(statuses)
-            has_roles |= any(status.role for status in statuses)
-            if not has_roles and isinstance(system := stage.system, KnowsLeaders):
+            if not self._statuses.has_roles and isinstance(system := stage.system, KnowsLeaders):
                 self._see(self._answer(system.leaders, asked_ns), asked_ns)
             was_new = is_new and not was_new  # An endless election is not asked about all the time.
             wait(AGAIN_S if was_new else ASK_EVERY_S)

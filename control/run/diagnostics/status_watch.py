@@ -1,6 +1,8 @@
 """Records the Raft status of the nodes, for the checker, the table and the lanes of the report."""
 
-from collections.abc import Callable
+import threading
+from collections import Counter
+from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Final
 
@@ -17,17 +19,28 @@ from labrys.control.systems.roles.stack import parts_of
 AGAIN_S: Final = 0.1
 """How soon a new role or term is confirmed, since a leader may not last long."""
 _LAST_TRIES: Final = 20
+_FIELDS: Final = ("role", "term", "state_hash")
 
 
 class StatusWatch:
-    """Asks the nodes of all roles that have `poll_raft_status`. One thread at a time uses it."""
+    """Asks the nodes of all roles that have `poll_raft_status`.
 
-    def __init__(self, stage: Stage, run_dir: Path) -> None:
+    The checker needs each node's answers in their order. So a `poll` in the background drops the
+    answers of the nodes that `ask_now` has asked meanwhile.
+    """
+
+    def __init__(self, stage: Stage, run_dir: Path, *, is_needed: bool) -> None:
         self._stage = stage
         self._run_dir = run_dir
-        self.parts = [part for part in parts_of(stage.system) if isinstance(part, ReportsStatus)]
+        parts = parts_of(stage.system) if is_needed else ()
+        self.parts = [part for part in parts if isinstance(part, ReportsStatus)]
+        self._lock = threading.Lock()
+        self._steps: Counter[str] = Counter()
+        """By node: how often `ask_now` has begun or ended. It is odd in between."""
         self._last: dict[str, Status] = {}
         self._is_repeated: dict[str, bool] = {}
+        self._reported: set[str] = set()
+        """The fields that any answer has had."""
         (run_dir / STATUSES).unlink(missing_ok=True)  # of a run that begins again
 
     def move_to(self, run_dir: Path) -> None:
@@ -36,13 +49,41 @@ class StatusWatch:
             append_status(run_dir, status)
         self._run_dir = run_dir
 
-    def ask(self) -> list[Status]:
+    @property
+    def has_roles(self) -> bool:
+        """Whether a node has reported its role."""
+        return "role" in self._reported
+
+    def poll(self, is_over: Callable[[], bool]) -> bool:
+        """Ask all nodes and store their answers. Return whether a role or term is new."""
+        with self._lock:
+            steps = self._steps.copy()
+        statuses = self._ask([node for node in self._stage.system.nodes if steps[node] % 2 == 0])
+        with self._lock:
+            in_order = [each for each in statuses if steps[each.node] == self._steps[each.node]]
+            return not is_over() and self._record(in_order)
+
+    def ask_now(self, nodes: Collection[str]) -> None:
+        """Ask these nodes before their state changes again, if their answers can be checked."""
+        if self._reported.isdisjoint(("term", "state_hash")):
+            return
+        with self._lock:
+            self._steps.update(nodes)
+        for _ in range(2):  # A new role or term counts only if it is repeated.
+            statuses = self._ask(nodes)
+            with self._lock:
+                if not self._record(statuses):
+                    break
+        with self._lock:
+            self._steps.update(nodes)
+
+    def _ask(self, nodes: Collection[str]) -> list[Status]:
         """Return the answers of this moment. A node that was started meanwhile has none."""
         found = []
         for part in self.parts:
             at_ns, starts = self._stage.clock_ns(), part._labrys_starts.copy()
             try:
-                statuses = part._labrys_statuses()
+                statuses = part._labrys_statuses([node for node in part.nodes if node in nodes])
             except Exception as error:  # The simulated clients' program may have died.
                 report_if_own(error)
                 continue
@@ -51,7 +92,7 @@ class StatusWatch:
                     found.append(replace(status, time=at_ns, starts=starts[node]))
         return found
 
-    def record(self, statuses: list[Status]) -> bool:
+    def _record(self, statuses: list[Status]) -> bool:
         """Store what is new, and its first repetition. Return whether a role or term is new."""
         is_new = False
         for status in statuses:
@@ -62,6 +103,7 @@ class StatusWatch:
             if not is_same and (status.role or (last and last.role)):
                 lane = status.role, status.term, status.commit
                 append_roles(self._run_dir, [RoleChange(status.time, node, *lane, is_asked=True)])
+            self._reported.update(name for name in _FIELDS if getattr(status, name) is not None)
             has_changed = last is None or (last.role, last.term) != (status.role, status.term)
             is_new |= has_changed and status.error is None
             self._last[node], self._is_repeated[node] = status, is_same
@@ -72,7 +114,7 @@ class StatusWatch:
         for _ in range(_LAST_TRIES):
             if give_up() or all(status.state_hash is None for status in self._last.values()):
                 return
-            self.record(statuses := self.ask())
+            self._record(statuses := self._ask(self._stage.system.nodes))
             applied = {status.node: status.applied for status in statuses if not status.error}
             if all(len({*map(applied.get, part.nodes)} - {None}) <= 1 for part in self.parts):
                 return

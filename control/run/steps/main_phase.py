@@ -135,6 +135,7 @@ class MainPhase:
                 dead_after_s=self._dead_after_s(),
                 is_stopped=lambda: self._stop.is_set() or bool(gates and gates.failure),
                 is_supervised=deployment.supervisor.is_watched,
+                ask_status=deployment.leaders.ask_now,
             ).play(timing.moves, look_now)
         self.interpreter.context = played.context  # no process that has been retired may come back
         return [*played.nemesis_errors, *([gates.failure] if gates and gates.failure else [])]

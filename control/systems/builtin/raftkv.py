@@ -17,9 +17,11 @@ from labrys.checkers.checker import Checker
 from labrys.checkers.logs.checker import LogPatterns
 from labrys.checkers.run.agreement import Agreement
 from labrys.checkers.run.raft_log import RaftLog
+from labrys.checkers.run.raft_rules import LEADER
 from labrys.control.base.choices import check_choice
 from labrys.control.environments.base import Environment, check, on_nodes
 from labrys.control.errors import ClusterError, UsageError
+from labrys.control.systems import raft_status
 from labrys.control.systems.aim import Aim
 from labrys.control.systems.base import DataFiles
 from labrys.control.systems.builtin.raftkv_aims import AIMS
@@ -41,6 +43,7 @@ _OPTIONS: Final = (
     *(limit.name for limit in limits.flags()),
 )  # fmt: skip
 _LEAST: Final = {limit.name: limit.least for limit in limits.flags()}
+_OF_RAFT: Final = ("role", "term", "commit", "applied", "state_hash")
 _CHANGE_ATTEMPT_S: Final = 1.0
 _STATUS_TIMEOUT_S: Final = 0.5
 _POLL_S: Final = 0.05
@@ -194,9 +197,12 @@ class RaftKv(ProcessSystem):
         limit."""
         return self.settled(self.statuses, timeout_s, give_up)
 
-    def leaders(self) -> tuple[str, ...]:
-        """Return the nodes that regard themselves as leader, the one of the highest term first."""
-        return _leading(self.statuses())
+    def poll_raft_status(self, node: str) -> dict[str, Any] | None:
+        """Return the part of the node's status that every Raft store can have."""
+        status = self.status(node)
+        return status and {name: status[name] for name in _OF_RAFT}
+
+    leaders = raft_status.leaders
 
     def transfer_leadership(self, target: str, timeout_s: float) -> None:
         """Transfer the leadership to `target`, and wait until it is leader.
@@ -217,7 +223,7 @@ class RaftKv(ProcessSystem):
 
     def members(self) -> tuple[str, ...] | None:
         """Return the voters according to the newest leader; None without a leader."""
-        return _voting(self.statuses())
+        return _voting(self._leading())
 
     def change_members(
         self, timeout_s: float, *, add: Sequence[str] = (), remove: Sequence[str] = ()
@@ -229,8 +235,8 @@ class RaftKv(ProcessSystem):
         deadline = self.monotonic_s() + timeout_s
         said = "there is no leader"
         while True:
-            statuses = self.statuses()
-            now, planned = _voting(statuses), _planned(statuses)
+            leading = self._leading()
+            now, planned = _voting(leading), _planned(leading)
             if now is not None and all(
                 {*add} <= {*voters} and not {*remove} & {*voters} for voters in (now, planned)
             ):
@@ -241,9 +247,15 @@ class RaftKv(ProcessSystem):
                 self._voters_min = min(self._voters_min, len(now or ()) or self._voters_min)
                 self._voters_min = max(1, self._voters_min - len(remove))
                 raise ClusterError(f"the members are {now}: {said}")
-            for leader in _leading(statuses)[:1]:
-                said = self._ask_for_change(leader, add, remove)
+            for leader in leading[:1]:
+                said = self._ask_for_change(leader["id"], add, remove)
             self.sleep(_POLL_S)
+
+    def _leading(self) -> list[dict[str, Any]]:
+        """Return the statuses of the leaders, the one of the highest term first."""
+        answers = (its | {"id": node} for node, its in self.statuses().items() if its)
+        claims = [status for status in answers if status["role"] == LEADER]
+        return sorted(claims, key=lambda status: -status["term"])
 
     def _ask_for_change(self, leader: str, add: Sequence[str], remove: Sequence[str]) -> str:
         places = {node: f"{self.env.address(node)}:{PEER_PORT}" for node in add}
@@ -347,35 +359,17 @@ find {data} -mindepth 1 -maxdepth 1 -exec rm -rf {{}} + && sync {data}
         return None if answer.ok else f"no write: HTTP {answer.status_code} {answer.text[:200]}"
 
 
-_Statuses = Mapping[str, dict[str, Any] | None]
-
-
-def _leading(statuses: _Statuses) -> tuple[str, ...]:
-    """Return the nodes that regard themselves as leader, the one of the highest term first."""
-    claims = [
-        (int(status["term"]), node)
-        for node, status in statuses.items()
-        if status is not None and status.get("role") == "leader"
-    ]
-    return tuple(node for _, node in sorted(claims, key=lambda claim: -claim[0]))
-
-
-def _voting(statuses: _Statuses) -> tuple[str, ...] | None:
+def _voting(leading: Sequence[Mapping[str, Any]]) -> tuple[str, ...] | None:
     """Return the voters according to the newest leader, if no membership change is in progress."""
-    for leader in _leading(statuses):
-        status = statuses[leader]
-        if status is not None and not status["is_changing"]:
-            return tuple(status["voters"])
-    return None
+    return next((tuple(status["voters"]) for status in leading if not status["is_changing"]), None)
 
 
-def _planned(statuses: _Statuses) -> tuple[str, ...]:
+def _planned(leading: Sequence[Mapping[str, Any]]) -> tuple[str, ...]:
     """Return the voters that the newest leader leads to, if a change waits for new members.
 
     Later leaders go on with that change. An older release does not say.
     """
-    status = next((statuses[leader] for leader in _leading(statuses)), None) or {}
-    return tuple(status.get("target") or status.get("voters", ()))
+    return tuple(leading[0].get("target") or leading[0]["voters"]) if leading else ()
 
 
 def _package_files() -> dict[str, bytes]:

@@ -81,3 +81,20 @@ def test_a_stored_file_of_the_first_version_is_read(tmp_path):
     statuses = [*read_statuses(tmp_path)]
     assert len(statuses) == len(STORED.read_text().splitlines())
     assert statuses[0].in_words() == "leader, term 2, applied 7, state_hash a"
+
+
+def test_each_move_that_ends_with_reads_is_followed_by_a_status(tmp_path):
+    """These moves take far less than the second between two polls."""
+    (spec := tmp_path / "moves.yaml").write_text(f"moves: {[{'read_last': True}] * 5}")
+    flaw = ("--system-option", "flaw=counts-answers")
+    _, _, path = run(tmp_path / "runs", str(spec), "--nodes", "3", *flaw)
+    asked = [each.time for each in read_statuses(path) if each.node == "n2"]
+    assert sum(time_ns < asked[0] + 0.9e9 for time_ns in asked) > 5
+
+
+@pytest.mark.integration(needs="netns")
+def test_the_built_in_store_reports_through_the_same_hook(tmp_path):
+    _, checkers, path = run(tmp_path, "--faults", "none", system="raftkv", env="netns")
+    assert checkers["raft-status"]["verdict"] == "valid"
+    assert "state hashes agree" in checkers["raft-status"]["summary"]
+    assert any(row.kind == "status" and "leader, term" in row.text for row in table(path))

@@ -1,5 +1,6 @@
 """A node that is healthy only once it has been joined. It has no data, only a status."""
 
+import itertools
 import json
 import sys
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -7,6 +8,7 @@ from pathlib import Path
 
 NODE, FLAW, HOST = sys.argv[1:]
 JOINS = Path("joins")
+ANSWERS = itertools.count(1)
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -23,7 +25,7 @@ class Handler(BaseHTTPRequestHandler):
                 "joins": JOINS.read_text() if JOINS.exists() else "",
                 "role": "Leader" if leads else "Follower",
                 "term": "2",
-                "applied": 7,
+                "applied": next(ANSWERS) if FLAW == "counts-answers" else 7,
                 "state_hash": "b" if is_flawed and FLAW == "states-differ" else "a",
             }
         )
