@@ -297,6 +297,7 @@ class Moves(FixedTimes):
         if not isinstance(spec.moves, int):
             return spec.moves or []
         rng = Random(f"{spec.seed}/moves")
+        limits = find_system(spec.system).swarm_options(with_limits=True)
         drawn = drawn_moves(
             spec.moves,
             {kind: self._options_of(kind) for kind in _scheduled(fault_options(spec))},
@@ -305,6 +306,7 @@ class Moves(FixedTimes):
             has_files=self._has_files,
             is_real=not self._backend.is_simulated,
             has_retries=bool(spec.workload_options.get("sessions")),
+            has_low_limits=not limits.keys().isdisjoint(spec.system_options),
         )
         drawn = with_commands(drawn, commands.kinds_in(spec.faults), rng)
         role = None if self._role == self._largest_role else self._role

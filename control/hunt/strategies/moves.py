@@ -9,8 +9,9 @@ from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
 from labrys.checkers.fault_kinds import KINDS, ROUTINE
+from labrys.control.experiments.regression.variations import RACING_THREADS
 from labrys.control.hunt.strategies.draw import WORKLOAD_OPTIONS, Choices, Draw, Fields
-from labrys.control.hunt.strategies.subject import Has, Subject
+from labrys.control.hunt.strategies.subject import RESTART, Has, Subject
 from labrys.control.nemesis.package import deal
 from labrys.control.nemesis.timing.moves import checks, moves
 from labrys.control.systems.registry import operation_of
@@ -23,9 +24,15 @@ _ANY_WORKLOAD_FROM: Final = (math.inf, 11, 12, math.inf, 4)
 """For each of those five seeds: the turn from which it no longer prefers `append`. A bug in a cas
 or a transaction shows only in a workload that has them."""
 _MOVES: Final = {3: 48, 5: 20}
+_FIRST_MOVES: Final = 16
+"""The first seed is short, so that even a slow store gets an answer."""
 _CRASHES: Final = (moves.KILL, moves.POWER)
+_SILENCE: Final = "silence"
 _ROUTINE_EVERY: Final = 11
 """The interval between a cluster's turns with routine events, which double the cost of a seed."""
+_EARLY_ROUTINE_TURN, _RACING_TURN = 1, 3
+"""The early turns of a cluster with graceful stops and silent connections, and with thread delays.
+Stops and delays need the native kernel, so a Python program meets them later, at a lower cost."""
 _PLAIN_TURNS: Final = 3
 _WITH_OTHERS: Final = 0.7
 """After the plain turns of a single server: how often other kinds of faults take part."""
@@ -49,6 +56,8 @@ _OF_APPEND: Final = _Size(24, 500)
 _OF_OTHERS: Final = _Size(3, 60)
 """The outcome of a burst is unknown. With many such operations on one key, the check of a queue or
 a lock would take minutes and decide nothing."""
+_SIZES: Final = {"append": _OF_APPEND, "read-write": _Size(24, 60)}
+"""Reads and distinct writes are quick to check even after a burst."""
 
 
 def fits(subject: Subject) -> bool:
@@ -81,10 +90,15 @@ def draw(seed: Draw) -> Fields:
     subject, nodes = seed.subject, _NODES[seed.turn % len(_NODES)]
     if Has.PEERS not in subject.has:
         return crashes(seed)
-    if (seed.turn + 1) % _ROUTINE_EVERY:
-        return with_moves(seed, moves.KINDS, (), nodes, {})
-    routine = [kind for kind in subject.kinds() if kind in ROUTINE or kind not in KINDS]
-    return with_moves(seed, moves.KINDS, routine, nodes, subject.large_values)
+    if (seed.turn + 1) % _ROUTINE_EVERY == 0:
+        routine = [kind for kind in subject.kinds() if kind in ROUTINE or kind not in KINDS]
+        return with_moves(seed, moves.KINDS, routine, nodes, subject.large_values)
+    early = []
+    if seed.turn == _EARLY_ROUTINE_TURN:
+        wanted = (_SILENCE, RESTART) if subject.is_native else (_SILENCE,)
+        early = [kind for kind in subject.kinds() if kind in wanted]
+    threads = RACING_THREADS if seed.turn == _RACING_TURN and subject.is_native else {}
+    return with_moves(seed, moves.KINDS, early, nodes, {}, threads if subject.has_threads else {})
 
 
 def crashes(seed: Draw) -> Fields:
@@ -99,21 +113,31 @@ def alone(seed: Draw) -> Fields:
 
 
 def with_moves(
-    seed: Draw, placed: Sequence[str], others: Sequence[str], nodes: int, options: Choices
+    seed: Draw,
+    placed: Sequence[str],
+    others: Sequence[str],
+    nodes: int,
+    options: Choices,
+    more: Mapping[str, object] = {},
 ) -> Fields:
-    """Return a test with moves that place these kinds of faults, and have the `others` as well."""
+    """Return a test with moves that place these kinds of faults, and have the `others` as well.
+
+    `more` has further fields.
+    """
     spec, subject = seed.spec, seed.subject
     nodes = subject.fixed_nodes or nodes
-    size = _OF_APPEND if spec.workload in _APPEND else _OF_OTHERS
+    size = _SIZES.get(spec.workload, _OF_OTHERS)
+    count = _MOVES[3 if max(spec.roles.values(), default=nodes) <= 3 else 5]
     serving = len(subject.scenario.client_nodes) if spec.roles else nodes
     clients = seed.clients(size.workers_per_node * serving)
     fields = seed.fields(
         {
             "nodes": nodes,
-            "moves": _MOVES[3 if max(spec.roles.values(), default=nodes) <= 3 else 5],
+            "moves": _FIRST_MOVES if seed.is_first else count,
             "concurrency": clients,
             "follow_leader": True,
             "time_limit": _TIME_LIMIT_S,
+            **more,
         }
     )
     if seed.turn >= _PLAIN_TURNS and seed.turn % 2:  # Their retries cost CPU time.

@@ -41,6 +41,8 @@ _WITH_ANOTHER: Final = (0.15, 0.7)
 """How often one more kind of fault takes part: in the early turns, and later or beside moves."""
 _EARLY_TURNS: Final = 11
 _FEW_ROUNDS: Final = 7
+_FIRST_ROUNDS: Final = 4
+"""The first simulated seed is short, so that even a slow store gets an answer."""
 _BUSY_RATE: Final = 300.0
 
 _Faults = Mapping[str, Mapping[str, Any]]
@@ -148,7 +150,8 @@ def _of_sort(seed: Draw, sort: _Sort, with_another: float, options: Choices) -> 
         drawn["cores"] = sort.cores
     if "fault_rounds" not in asked_for and not asked_for.isdisjoint(_TIMES):
         return steady.draw(seed, drawn)
-    drawn |= {"fault_rounds": seed.rng("rounds").choice(sort.rounds), "pivots": sort.pivots}
+    rounds = (_FIRST_ROUNDS,) if seed.is_first and Has.SIMULATOR in subject.has else sort.rounds
+    drawn |= {"fault_rounds": seed.rng("rounds").choice(rounds), "pivots": sort.pivots}
     fields = seed.fields({**drawn, "time_limit": _TIME_LIMIT_S})
     if seed.turn % 2:
         fields |= seed.patient_clients(fields)

@@ -12,6 +12,7 @@ from tests.control.sim.moves.test_moves_runs import RAFT
 from labrys.control.hunt.strategies.pairs import remaining_groups
 from labrys.control.hunt.swarm import vary
 from labrys.control.scenario.resolve import resolve
+from labrys.control.scenario.scenario import Scenario
 from labrys.control.suite.every_workload import trial_of_any
 
 pytestmark = pytest.mark.usefixtures("assumed_kernel")
@@ -55,8 +56,32 @@ def held_kinds(spec):
 
 def test_the_moves_of_a_cluster_get_the_costly_routine_events_only_later():
     *plain, later = [spec for name, spec in strategies(30, system=MYDB) if name == "moves"][:11]
-    assert not any(map(held_kinds, plain))
+    assert set().union(*map(held_kinds, plain)) == {"silence"}
+    assert not any(spec.preempt_every for spec in plain)
     assert held_kinds(later) == {"restart", "age", "fragment"}
+
+
+def test_the_first_ten_seeds_on_the_native_kernel_have_stops_silence_and_thread_delays():
+    drawn = [spec for name, spec in strategies(10, system=MYDB, native=True) if name == "moves"]
+    assert set().union(*map(held_kinds, drawn)) == {"restart", "silence"}
+    assert any(spec.preempt_every for spec in drawn)
+
+
+@pytest.mark.parametrize("first", [1, 1001])
+def test_the_first_seed_of_a_cluster_is_short(first):
+    short, usual = (spec for _, spec in strategies(2, first, system=MYDB))
+    assert (short.moves, usual.moves) == (16, 48)
+    (_, short), (_, usual) = strategies(2, first, system=MYDB, rate=30)
+    assert short.fault_rounds == 4 < usual.fault_rounds
+
+
+@pytest.mark.parametrize("options", [{}, {"strict": True}, {"snapshot-every": 10}])
+def test_a_low_limit_lets_a_deposed_leader_return_to_a_snapshot_within_its_log(options):
+    fields = {"env": "sim", "system": MYDB, "seed": 1, "nodes": 3, "system_options": options}
+    spec = resolve(fields | {"moves": 8, "faults": ["partition", "kill"]})
+    deposing, waiting, returning, *_ = Scenario(spec).timing.moves
+    is_overtaken = 10 < deposing.writes < deposing.burst and waiting.settle and returning.swap
+    assert is_overtaken is ("snapshot-every" in options)
 
 
 def test_the_faults_on_which_a_protocol_relies_meet_first():

@@ -9,8 +9,7 @@ themes here only isolate and crash nodes, and `condition_episodes` adds the othe
 import math
 import random
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from functools import partial
-from itertools import islice
+from itertools import chain, islice
 from typing import Any, Final
 
 from msgspec.structs import replace
@@ -29,6 +28,7 @@ from labrys.control.nemesis.timing.moves.moves import (
     LEADER,
     NEWCOMER,
     OTHER,
+    PARTITION,
     PAUSE,
     POWER,
     RARE_PLACE,
@@ -38,6 +38,8 @@ from labrys.control.nemesis.timing.moves.moves import (
 )
 
 _EXTRA_WRITES: Final = 8
+_UNTIL_SNAPSHOT: Final = 12
+"""Enough writes for a low limit of ten entries, and fewer than a `BACKLOG`."""
 _COMMAND_SHARES: Final = (0.35, 0.7)
 """How often a short and a long move send a command. The more kinds, the rarer each of them."""
 _COMMANDS_FIRST: Final = 0.3
@@ -54,12 +56,14 @@ def drawn_moves(
     has_files: bool,
     is_real: bool = False,
     has_retries: bool = False,
+    has_low_limits: bool = False,
 ) -> list[Move]:
     """Return `count` moves that use these kinds of faults, and respect their options.
 
     `has_files` says whether the file operations of the nodes can be seen. A move on real nodes
     takes about a second, so if it `is_real`, the list has each episode once before any comes again.
-    If its clients repeat their requests, it begins with episodes that make them do so.
+    If its clients repeat their requests, it begins with episodes that make them do so. A simulated
+    list begins with one for snapshots if the test `has_low_limits` on the store's log.
     """
     dice = Dice(faults, rng, has_minority=has_minority, has_files=has_files, is_real=is_real)
     options = faults if isinstance(faults, Mapping) else {}
@@ -67,8 +71,13 @@ def drawn_moves(
     others = [kind for kind in faults if kind not in KINDS and has_minority]
     under = ConditionEpisodes(dice, others, limited)
     ending = [*under.ending()][: count // 2]
-    order = partial(_without_repeats, has_retries=has_retries) if is_real else _endless
-    drawn = [*islice(order(dice, _Themes(dice), under), count - len(ending)), *ending]
+    themes = _Themes(dice)
+    if is_real:
+        moves = _without_repeats(dice, themes, under, has_retries=has_retries)
+    else:
+        opening = themes.overtaken_log() if has_low_limits and PARTITION in dice.away else ()
+        moves = chain(opening, _endless(dice, themes, under))
+    drawn = [*islice(moves, count - len(ending)), *ending]
     return [*map(_before, drawn, [*drawn[1:], Move()])] if is_real else drawn
 
 
@@ -200,6 +209,16 @@ class _Themes:
         yield self._move(burst=self._pick(2, 8, 8))
         yield self._move(self._pick(FOLLOWER, LEADER), restart=0.3)
         yield self._move(NEWCOMER, restart=0.8)
+
+    def overtaken_log(self) -> Iterator[Move]:
+        """A deposed leader returns to a snapshot that ends among the entries it has to drop.
+
+        The majority then depends on it, so no later snapshot can cover up for this one.
+        """
+        cut_only: dict[str, Any] = {"on_top": (None,), "read_first": False, "read_last": False}
+        yield self._move(burst=BACKLOG, writes=_UNTIL_SNAPSHOT, **cut_only)
+        yield self._move(LEADER, swap=False, settle=True, **cut_only)  # A timer may take it.
+        yield self._move(LEADER, on_top=(None,))
 
     def _interrupted_write(self) -> Iterator[Move]:
         """The leader fails between replicating writes and answering them, and clients retry."""
