@@ -15,6 +15,7 @@ from labrys.control.hunt.strategies.subject import RESTART, Has, Subject
 from labrys.control.nemesis.package import deal
 from labrys.control.nemesis.timing.moves import checks, moves
 from labrys.control.systems.registry import operation_of
+from labrys.workloads.builtin.read_write import READ_WRITE
 
 _APPEND: Final = {"append": 300}
 """How much more often than others. A lost write shows only if no other overwrites it."""
@@ -56,8 +57,8 @@ _OF_APPEND: Final = _Size(24, 500)
 _OF_OTHERS: Final = _Size(3, 60)
 """The outcome of a burst is unknown. With many such operations on one key, the check of a queue or
 a lock would take minutes and decide nothing."""
-_SIZES: Final = {"append": _OF_APPEND, "read-write": _Size(24, 60)}
-"""Reads and distinct writes are quick to check even after a burst."""
+_OF_READ_WRITE: Final = _OF_OTHERS._replace(workers_per_node=_OF_APPEND.workers_per_node)
+"""For a simulated cluster. Reads and distinct writes are quick to check even after a burst."""
 
 
 def fits(subject: Subject) -> bool:
@@ -97,8 +98,8 @@ def draw(seed: Draw) -> Fields:
     if seed.turn == _EARLY_ROUTINE_TURN:
         wanted = (_SILENCE, RESTART) if subject.is_native else (_SILENCE,)
         early = [kind for kind in subject.kinds() if kind in wanted]
-    threads = RACING_THREADS if seed.turn == _RACING_TURN and subject.is_native else {}
-    return with_moves(seed, moves.KINDS, early, nodes, {}, threads if subject.has_threads else {})
+    is_racing = seed.turn == _RACING_TURN and subject.is_native and subject.has_threads
+    return with_moves(seed, moves.KINDS, early, nodes, {}, RACING_THREADS if is_racing else {})
 
 
 def crashes(seed: Draw) -> Fields:
@@ -126,7 +127,10 @@ def with_moves(
     """
     spec, subject = seed.spec, seed.subject
     nodes = subject.fixed_nodes or nodes
-    size = _SIZES.get(spec.workload, _OF_OTHERS)
+    size = _OF_APPEND if spec.workload in _APPEND else _OF_OTHERS
+    has_bursts = moves.PARTITION in placed and Has.PEERS | Has.SIMULATOR in subject.has
+    if has_bursts and spec.workload == READ_WRITE.name:
+        size = _OF_READ_WRITE
     count = _MOVES[3 if max(spec.roles.values(), default=nodes) <= 3 else 5]
     serving = len(subject.scenario.client_nodes) if spec.roles else nodes
     clients = seed.clients(size.workers_per_node * serving)
