@@ -9,7 +9,6 @@ from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
 from labrys.checkers.fault_kinds import KINDS, ROUTINE
-from labrys.control.experiments.regression.variations import RACING_THREADS
 from labrys.control.hunt.strategies.draw import WORKLOAD_OPTIONS, Choices, Draw, Fields
 from labrys.control.hunt.strategies.subject import RESTART, Has, Subject
 from labrys.control.nemesis.package import deal
@@ -31,9 +30,9 @@ _CRASHES: Final = (moves.KILL, moves.POWER)
 _SILENCE: Final = "silence"
 _ROUTINE_EVERY: Final = 11
 """The interval between a cluster's turns with routine events, which double the cost of a seed."""
-_EARLY_ROUTINE_TURN, _RACING_TURN = 1, 3
-"""The early turns of a cluster with graceful stops and silent connections, and with thread delays.
-Stops and delays need the native kernel, so a Python program meets them later, at a lower cost."""
+_EARLY_ROUTINE_TURN: Final = 1
+"""The early turn of a cluster with silent connections and graceful stops. Stops need the native
+kernel, so a Python program meets them later. Thread delays would cost as much as several seeds."""
 _PLAIN_TURNS: Final = 3
 _WITH_OTHERS: Final = 0.7
 """After the plain turns of a single server: how often other kinds of faults take part."""
@@ -98,8 +97,7 @@ def draw(seed: Draw) -> Fields:
     if seed.turn == _EARLY_ROUTINE_TURN:
         wanted = (_SILENCE, RESTART) if subject.is_native else (_SILENCE,)
         early = [kind for kind in subject.kinds() if kind in wanted]
-    is_racing = seed.turn == _RACING_TURN and subject.is_native and subject.has_threads
-    return with_moves(seed, moves.KINDS, early, nodes, {}, RACING_THREADS if is_racing else {})
+    return with_moves(seed, moves.KINDS, early, nodes, {})
 
 
 def crashes(seed: Draw) -> Fields:
@@ -114,17 +112,9 @@ def alone(seed: Draw) -> Fields:
 
 
 def with_moves(
-    seed: Draw,
-    placed: Sequence[str],
-    others: Sequence[str],
-    nodes: int,
-    options: Choices,
-    more: Mapping[str, object] = {},
+    seed: Draw, placed: Sequence[str], others: Sequence[str], nodes: int, options: Choices
 ) -> Fields:
-    """Return a test with moves that place these kinds of faults, and have the `others` as well.
-
-    `more` has further fields.
-    """
+    """Return a test with moves that place these kinds of faults, and have the `others` as well."""
     spec, subject = seed.spec, seed.subject
     nodes = subject.fixed_nodes or nodes
     size = _OF_APPEND if spec.workload in _APPEND else _OF_OTHERS
@@ -141,7 +131,6 @@ def with_moves(
             "concurrency": clients,
             "follow_leader": True,
             "time_limit": _TIME_LIMIT_S,
-            **more,
         }
     )
     if seed.turn >= _PLAIN_TURNS and seed.turn % 2:  # Their retries cost CPU time.

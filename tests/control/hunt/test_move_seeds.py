@@ -57,14 +57,12 @@ def held_kinds(spec):
 def test_the_moves_of_a_cluster_get_the_costly_routine_events_only_later():
     *plain, later = [spec for name, spec in strategies(30, system=MYDB) if name == "moves"][:11]
     assert set().union(*map(held_kinds, plain)) == {"silence"}
-    assert not any(spec.preempt_every for spec in plain)
     assert held_kinds(later) == {"restart", "age", "fragment"}
 
 
-def test_the_first_ten_seeds_on_the_native_kernel_have_stops_silence_and_thread_delays():
-    drawn = [spec for name, spec in strategies(10, system=MYDB, native=True) if name == "moves"]
-    assert set().union(*map(held_kinds, drawn)) == {"restart", "silence"}
-    assert any(spec.preempt_every for spec in drawn)
+def test_the_second_seed_on_the_native_kernel_has_graceful_stops_and_silent_connections():
+    _, (_, second) = strategies(2, system=MYDB, native=True)
+    assert held_kinds(second) == {"restart", "silence"}
 
 
 @pytest.mark.parametrize("first", [1, 1001])
