@@ -110,15 +110,17 @@ class StatusWatch:
         return is_new
 
     def ask_at_rest(self, give_up: Callable[[], bool]) -> None:
-        """Ask until the nodes have applied the same entries, so that their hashes are compared."""
+        """Ask until the terms are confirmed, and the hashes are of the same applied entries."""
         for _ in range(_LAST_TRIES):
-            if give_up() or all(status.state_hash is None for status in self._last.values()):
+            if give_up():
                 return
-            self._record(statuses := self._ask(self._stage.system.nodes))
-            applied = {status.node: status.applied for status in statuses if not status.error}
-            if all(len({*map(applied.get, part.nodes)} - {None}) <= 1 for part in self.parts):
+            is_new = self._record(statuses := self._ask(self._stage.system.nodes))
+            applied = {each.node: each.applied for each in statuses if each.state_hash is not None}
+            indexes = ({*map(applied.get, part.nodes)} - {None} for part in self.parts)
+            if any(len(each) > 1 for each in indexes):
+                self._stage.sleep(AGAIN_S)
+            elif not is_new:
                 return
-            self._stage.sleep(AGAIN_S)
 
 
 def _without_time(status: Status) -> Status:
