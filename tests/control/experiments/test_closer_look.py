@@ -113,6 +113,7 @@ def native(folder, start="./store", **fields):
 
 def in_gdb(run, until, commands):
     words = [LABRYS, "replay", run.path, "--until", until, "--debug", "n1"]
+    commands = f"set width 0\n{commands}"  # It would wrap frames that have a long path.
     return subprocess.run(words, input=commands, capture_output=True, text=True, check=True).stdout
 
 
