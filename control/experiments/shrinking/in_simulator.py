@@ -12,6 +12,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from labrys.checkers.run.raft_status import RaftStatus
 from labrys.checkers.text import counted
 from labrys.control.base.interruption import Deadline, Interruption
 from labrys.control.base.secrets.masking import masked
@@ -95,16 +96,21 @@ def examine_in_simulator(
 def _to_simulate(run: RunDirectory, name: str) -> Failure:
     """Return the failure with this name, or one of the same run that the simulator can show."""
     failures = [*failures_of(run.stored_results())]
-    named = next(each for each in failures if each.name == name)
-    seen = (each for each in failures if _needs_black_box(run, each))
-    return named if _needs_black_box(run, named) else next(seen, named)
+    if _has_invariants(run):  # They replace the status, which only real nodes are asked for.
+        failures = [each for each in failures if each.checker != RaftStatus.name] or failures
+    return max(failures, key=lambda each: (_needs_black_box(run, each), each.name == name))
 
 
 def _needs_black_box(run: RunDirectory, failure: Failure) -> bool:
     """Whether an invariant would end a simulated run before its clients could see this failure."""
+    of_nodes = (each.name for each in Scenario(spec_of(run)).system.checkers())
+    return _has_invariants(run) and failure.checker not in (*of_nodes, RaftStatus.name)
+
+
+def _has_invariants(run: RunDirectory) -> bool:
+    """Whether the simulator sees the inner state of the run's system."""
     scenario = Scenario(spec_of(run))
-    has_invariants = not backend_for(SIM.env, scenario.spec.system, scenario.system).runs_programs
-    return has_invariants and all(failure.checker != it.name for it in scenario.system.checkers())
+    return not backend_for(SIM.env, scenario.spec.system, scenario.system).runs_programs
 
 
 def _unexamined(run: RunDirectory, why: str, say: Callable[[str], None]) -> Examined:
