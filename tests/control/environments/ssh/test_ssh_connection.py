@@ -324,6 +324,18 @@ def test_a_lost_connection_is_no_exit_code(sshd: Sshd) -> None:
         eventually(lambda: not connection.is_alive(), "the loss is noticed")
 
 
+@pytest.mark.usefixtures("sshd", "without_client")
+def test_a_connection_that_is_lost_during_the_input_kills_no_thread(monkeypatch) -> None:
+    """pytest fails a test in which a thread ends with an exception."""
+
+    def lost(*_):
+        raise EOFError
+
+    with closing(connected()) as connection:
+        monkeypatch.setattr("paramiko.Channel.shutdown_write", lost)
+        assert connection.execute("true").code == 0
+
+
 @pytest.mark.usefixtures("without_client")
 def test_another_key_than_the_known_one_is_refused(home: Path, sshd: Sshd) -> None:
     know(home / ".ssh", sshd, sshd.key)
