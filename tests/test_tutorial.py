@@ -94,7 +94,7 @@ def test_cluster_example_is_shown_whole_and_its_command_meets_faults(tmp_path: P
     (tmp_path / "bin").mkdir()
     shutil.copy(Etcd._program("sim", {"version": None}), tmp_path / "bin" / "store")
     shutil.copy(example, tmp_path)
-    words = ["hunt", "--system", "./raft_store.py", "--seed", "1", "--seeds", "1", "--moves", "8"]
+    words = ["hunt", "--system", "./raft_store.py", "--seed", "1", "--seeds", "1"]
     done = subprocess.run(
         [LABRYS, *words], cwd=tmp_path, capture_output=True, text=True, check=False
     )

@@ -24,7 +24,7 @@ class LiveStalls:
 
     def __init__(self, liveness: Liveness, evidence: Callable[[], Evidence]) -> None:
         """`evidence` returns the faults and the standstills so far."""
-        assert liveness.progress_within_s, "only a promise can be broken"
+        assert liveness.progress_within_s, "without a limit, no stall is a violation"
         self._liveness, self._evidence = liveness, evidence
         self._promised_ns = liveness.progress_within_s * 1e9
         self._is_read = liveness.traffic.is_read

@@ -108,7 +108,7 @@ def test_correct_cluster_under_kills_is_valid_and_the_run_is_complete(rig: Rig) 
     assert outcome.exit_code == 0
     assert files_of(outcome) == {
         "test.yaml", "history.jsonl", "faults.jsonl", "results.json", "report.html", "run.log",
-        "resources.jsonl", "arrivals.jsonl",
+        "resources.jsonl", "arrivals.jsonl", "roles.jsonl", "status.jsonl",
         "nodes", "junit.xml", "tested.json", "calls.jsonl",
     }  # fmt: skip
     history = read_history(outcome.run.history)

@@ -223,7 +223,7 @@ def test_a_cluster_is_hurt_by_hand_and_what_it_did_is_judged(
     assert found["environment"] == env
     assert found["faults"] == ["kill", "partition", "pause"]
     checkers = {"linearizable", "responses", "agreement", "raft", "logs", "evidence"}
-    assert set(found["checkers"]) == checkers
+    assert set(found["checkers"]) == checkers | (set() if env == "sim" else {"raft-status"})
     (ledger,) = pytester.path.glob("runs/*/*Z-*/faults.jsonl")
     events = [json.loads(line) for line in ledger.read_text().splitlines()]
     planned = [event["id"] for event in events if event["stage"] == "planned"]
