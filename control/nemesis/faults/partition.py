@@ -140,11 +140,8 @@ class Partition(WaitingFault, RuleFault):
         return self._plan_of(self._shape_of(turn, seed, _ISOLATED_BY_TURN), turn, seed)
 
     def scheduled_plan(self, turn: int, seed: str) -> dict[str, Any]:
-        plan = self.plan(turn, seed)
-        word = self._shape_of(turn, seed, _BY_DEFAULT_TURN)
-        if not self._has_default_shapes or word == self._shape_of(turn, seed, _ISOLATED_BY_TURN):
-            return plan
-        return self._plan_of(word, turn, seed)
+        by_turn = _BY_DEFAULT_TURN if self._has_default_shapes else _ISOLATED_BY_TURN
+        return self._plan_of(self._shape_of(turn, seed, by_turn), turn, seed)
 
     def _plan_of(self, word: str, turn: int, seed: str) -> dict[str, Any]:
         how = {} if (turn + 1) % _REJECTING_EVERY else {REJECTS: True}
