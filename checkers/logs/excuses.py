@@ -11,7 +11,6 @@ If a step of such a fault failed and no evidence came from the node, only the re
 lost. The fault is then *unconfirmed*: a crash in its time is neither a finding nor excused.
 """
 
-import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from signal import SIGKILL
 from typing import Any, Final, NamedTuple
@@ -23,6 +22,7 @@ from labrys.checkers.logs.last_words import ABORTS
 from labrys.checkers.logs.lives import Life
 from labrys.checkers.logs.marks import OOM, OWN_FAULT, SCRIPT, SET_UP, STOPPING, TIME_SKIP, End
 from labrys.checkers.logs.tally import STOPS, is_always_bug
+from labrys.checkers.support.fault_effects import effects_of
 
 AFTER_REPAIR_NS: Final = 10 * 10**9
 """How long a process may still be affected after its disk is repaired or its clock catches up."""
@@ -220,30 +220,44 @@ class Excuses:
 
     def lost_data(self) -> str | None:
         """Return how the node lost data that it had flushed, which may matter at any later time."""
-        if any(event.kind == "corrupt" for event, _ in self._bad_disks):
-            return f"files of {self._node} were damaged"
-        if any(self._mode(repair) == _LOSES_DATA for repair, _ in self._disk_errors()):
-            return f"the disk of {self._node} returned errors and lost data"
-        plans = (event.plan for event in self._events if event.kind == "power")
-        if any(plan.get("unsynced") == "holes" or plan.get("lie") for plan in plans):
-            return (
-                f"a power failure destroyed data of {self._node} that even a correct database "
-                "cannot protect"
-            )
-        return None
+        return next((words for _, words in self._losses()), None)
 
     def clock_caught_up_ns(self) -> float:
-        """Return until when a database may be waiting for the wall clock to catch up.
+        """Return until when a database may be waiting for the wall clock to catch up."""
+        return max((until_ns for _, until_ns in self._clock_setbacks()), default=0)
 
-        A jump in either direction sets the clock back: at its start, or when it is undone.
-        """
-        latest_ns = 0.0
+    def aftermaths(self, last_write_ns: int) -> Iterator[tuple[int, int]]:
+        """Yield the times in which a correct node may not serve, although its fault is undone."""
+        yield from ((self._story(event)[0].time, FOREVER) for event, _ in self._losses())
+        yield from self._clock_setbacks()
+        for repair, facts in self._disk_errors():
+            if last_write_ns > self._limit_ns(repair):
+                yield self._story(repair)[0].time, self._limit_ns(repair)
+            elif "age_ms" in facts or "lives" not in facts:  # The same process is still running.
+                ends = (each.time for each in self._events if effects_of(each).ends_process)
+                until_ns = next((end for end in ends if end > repair.time), FOREVER)
+                yield self._story(repair)[0].time, until_ns
+
+    def _losses(self) -> Iterator[tuple[FaultEvent, str]]:
+        for event, _ in self._bad_disks:
+            if event.kind == "corrupt":
+                yield event, f"files of {self._node} were damaged"
+        for repair, _ in self._disk_errors():
+            if self._mode(repair) == _LOSES_DATA:
+                yield repair, f"the disk of {self._node} returned errors and lost data"
+        for event in self._events:
+            is_beyond_help = event.plan.get("unsynced") == "holes" or event.plan.get("lie")
+            if event.kind == "power" and is_beyond_help:
+                what = f"data of {self._node} that even a correct database cannot protect"
+                yield event, f"a power failure destroyed {what}"
+
+    def _clock_setbacks(self) -> Iterator[tuple[int, int]]:
+        """A jump in either direction sets the clock back: at its start, or when it is undone."""
         for event in self._events:
             if event.kind == "clock" and self._mode(event) in ("jump", "strobe"):
                 plan = self._plans.get(event.id, event).plan
-                jump_ms = plan.get("jump_ms") or plan.get("strobe_ms") or math.inf
-                latest_ns = max(latest_ns, event.time + abs(jump_ms) * 10**6 + AFTER_REPAIR_NS)
-        return latest_ns
+                jump_ms = plan.get("jump_ms") or plan.get("strobe_ms") or FOREVER
+                yield event.time, event.time + round(abs(jump_ms) * 10**6) + AFTER_REPAIR_NS
 
     def _was_aimed(self, event: FaultEvent) -> bool:
         return self._node in self._plans.get(event.id, event).targets
@@ -302,7 +316,7 @@ class Excuses:
         is_lasting = last.kind == "corrupt" or self._mode(last) == _LOSES_DATA
         return FOREVER if is_lasting or last.stage is FaultStage.FAILED else self._limit_ns(last)
 
-    def _limit_ns(self, repair: FaultEvent) -> float:
+    def _limit_ns(self, repair: FaultEvent) -> int:
         """Return until when a process may end; a fault that delays it gives it more time."""
         limit_ns = repair.time + AFTER_REPAIR_NS
         for event in self._events:

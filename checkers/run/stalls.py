@@ -1,22 +1,21 @@
 """Finds the longest time in which clients got nothing done beside a healthy majority.
 
 A stall is a wait of the timeline. It counts for as long as the same majority of nodes was hit by no
-fault: other nodes have every right to stall.
+fault, nor by what a fault has left behind: other nodes have every right to stall.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import FOREVER
+from labrys.checkers.logs.excuses import Excuses
 from labrys.checkers.run.facts.timeline import Timeline
 from labrys.checkers.run.facts.waits import Wait
 from labrys.checkers.support.fault_effects import without_commands
 
 _OF_ALL_NODES: Final = frozenset({"membership", "upgrade"})
 """Faults during which no majority can be told from the ledger."""
-_LASTING: Final = frozenset({"corrupt"})
-"""Faults from which a node need not recover."""
 
 
 class Stall(NamedTuple):
@@ -47,12 +46,19 @@ class Stalls:
         timeline: Timeline,
         nodes: Sequence[str],
         faults: Sequence[FaultEvent],
-        roles: Sequence[Sequence[str]] = (),
+        roles: Sequence[Sequence[str]],
+        last_write_ns: Mapping[str, int],
     ) -> None:
+        """`last_write_ns` has, for each node, when the last write that it acknowledged began."""
         self._timeline = timeline
         self._nodes = nodes
         self._roles = [{*each} for each in roles or [nodes]]
-        self._hits = list(_hits(nodes, faults))
+        aftermaths = (
+            _Hit(start_ns, end_ns, frozenset({node}))
+            for node in nodes
+            for start_ns, end_ns in Excuses(faults, node).aftermaths(last_write_ns.get(node, -1))
+        )
+        self._hits = sorted([*_hits(nodes, faults), *aftermaths], key=lambda hit: hit.start_ns)
 
     def during(self, wait: Wait) -> Iterator[Stall]:
         """Yield a stall for each majority that was healthy during a part of a wait."""
@@ -82,7 +88,7 @@ class Stalls:
 
 
 def _hits(nodes: Sequence[str], faults: Sequence[FaultEvent]) -> Iterator[_Hit]:
-    """Yield which nodes each fault may have touched, and when, in the order of their beginnings."""
+    """Yield which nodes each fault may have touched, and when."""
     undone = {event.id: event.time for event in faults if event.stage is FaultStage.UNDONE}
     for event in without_commands(faults):
         if event.stage is not FaultStage.PLANNED:
@@ -91,5 +97,4 @@ def _hits(nodes: Sequence[str], faults: Sequence[FaultEvent]) -> Iterator[_Hit]:
         for node, unheard in (event.plan.get("grudge") or {}).items():
             if node not in hit and not hit.issuperset(unheard):
                 hit.add(node)
-        end_ns = FOREVER if event.kind in _LASTING else undone.get(event.id, FOREVER)
-        yield _Hit(event.time, end_ns, frozenset(hit))
+        yield _Hit(event.time, undone.get(event.id, FOREVER), frozenset(hit))

@@ -61,6 +61,40 @@ def test_a_stall_without_a_healthy_majority_breaks_no_promise(faults):
     assert judged(run, progress_within_s=10).verdict is Verdict.VALID
 
 
+@pytest.mark.parametrize(
+    ("kind", "plan", "facts", "is_excused"),
+    [
+        ("power", {"unsynced": "holes"}, {}, True),
+        ("power", {"unsynced": "lose", "lie": True}, {}, True),
+        ("power", {"unsynced": "tear"}, {}, False),
+        ("disk", {"mode": "lost-flush"}, {"failed": 1, "lives": [1, 1]}, True),
+        ("disk", {"mode": "error"}, {"failed": 1, "lives": [1, 1], "age_ms": 500}, True),
+        ("disk", {"mode": "error"}, {"failed": 1, "lives": [1, 1]}, False),  # it was restarted
+        ("disk", {"mode": "slow"}, {"failed": 0, "held": 5}, False),
+        ("clock", {"mode": "jump", "jump_ms": -60_000}, {}, True),
+        ("clock", {"mode": "drift"}, {}, False),
+    ],
+)
+def test_what_excuses_a_node_from_recovering_keeps_it_out_of_the_majority(
+    kind, plan, facts, is_excused
+):
+    run = stalled().fault(kind, ["n2"], 0, 0.5, plan=plan, observed={"n2": facts})
+    assert judged(run, progress_within_s=10).verdict is Verdict.INVALID
+    result = judged(run.fault("kill", ["n3"], 1, 13), progress_within_s=10)
+    assert result.verdict is (Verdict.VALID if is_excused else Verdict.INVALID)
+
+
+@pytest.mark.parametrize("cure", ["kill", "write", "catch-up"])
+def test_a_node_is_in_the_majority_again_once_its_excuse_has_ended(cure):
+    run, errors = stalled(25), {"n2": {"failed": 1, "lives": [1, 1], "age_ms": 500}}
+    if cure == "catch-up":
+        run.fault("clock", ["n2"], 0, 0.5, plan={"mode": "jump", "jump_ms": -100})
+    else:
+        run.fault("disk", ["n2"], 0, 0.5, plan={"mode": "error"}, observed=errors)
+        run.op("write", "n2") if cure == "write" else run.fault("kill", ["n2"], 0.6, 0.7)
+    assert judged(run.fault("kill", ["n3"], 1, 26), progress_within_s=10).verdict is Verdict.INVALID
+
+
 def test_progress_is_promised_only_beside_a_majority_of_every_role():
     run = stalled().fault("kill", ["n3"], 1, 13)
     assert judged(run, progress_within_s=10, roles=[NODES]).verdict is Verdict.INVALID
