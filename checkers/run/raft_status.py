@@ -86,9 +86,10 @@ def _read(statuses: Sequence[Status], rules: RaftRules) -> None:
 def _unusable(statuses: Sequence[Status]) -> CheckResult | None:
     """Return why the user's method tells nothing, if it seems to be mistaken."""
     roles = sorted({status.role for status in statuses if status.role})
+    has_terms = any(status.term for status in statuses)
     if all(status.error is not None for status in statuses):
         says, hint = f"no node reported its status: {statuses[0].error}", f"fix {HOOK}()"
-    elif roles and LEADER not in roles:
+    elif roles and LEADER not in roles and (roles != ["follower"] or has_terms):
         says = f"no node reported the role {LEADER}, only {', '.join(roles[:5])}"
         hint = f"{HOOK}() has to translate the store's word for that role"
     elif any(each.state_hash is not None and each.applied is None for each in statuses):

@@ -87,8 +87,10 @@ class StatusWatch:
             except Exception as error:  # The simulated clients' program may have died.
                 report_if_own(error)
                 continue
+            # A store that a user has configured need not offer what a built-in method asks for.
+            is_optional = not self._last and part.poll_raft_status.__module__.startswith("labrys.")
             for node, status in statuses.items():
-                if starts[node] == part._labrys_starts[node]:
+                if starts[node] == part._labrys_starts[node] and not (status.error and is_optional):
                     found.append(replace(status, time=at_ns, starts=starts[node]))
         return found
 

@@ -53,6 +53,9 @@ CASES = {
     "no answer": ("unknown", [SILENT], [SILENT]),
     "another word for leader": ("unknown", leads(2, role="primary"), leads(2, role="primary")),
     "only roles": ("valid", [{"role": "leader"}], [{"role": "follower"}]),
+    "only roles, and no leader is attached": ("valid", [{"role": "follower"}], [{"commit": 1}]),
+    "only roles, in other words": ("unknown", [{"role": "primary"}], [{"role": "follower"}]),
+    "terms, but never a leader": ("unknown", follows(2), follows(2)),
 }
 
 

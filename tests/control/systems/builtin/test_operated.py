@@ -50,6 +50,15 @@ def test_member_is_removed_and_returns(tmp_path, words):
     assert results["checkers"]["coverage"]["data"]["kinds"]["membership"]["bit"] >= 1
 
 
+@pytest.mark.parametrize(("nodes", "has_raft"), [(3, True), (1, False)])
+def test_nats_reports_the_raft_status_of_its_stream(tmp_path, nodes, has_raft):
+    short = ("--faults", "none", "--nodes", str(nodes), "--rate", "20", "--time-limit", "3")
+    done, results = run(tmp_path, "--system", "nats", *short)
+    assert done.returncode == 0, done.stdout + done.stderr
+    summary = results["checkers"].get("raft-status", {}).get("summary", "")
+    assert summary.startswith("one leader in the only term") == has_raft
+
+
 def test_watch_whose_connection_a_fault_has_dropped_unnoticed_is_not_silent(tmp_path):
     plan = ("--fault-plan", "[{at_s: 15, hold_s: 80, kind: answers}]", "--time-limit", "97")
     etcd = ("--system", "etcd", "--workload", "revisions", "--nodes", "1", "--rate", "5")
