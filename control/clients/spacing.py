@@ -19,9 +19,11 @@ class Spaced(Generator, frozen=True):
     child: Generator
     is_write: Callable[[Op], bool]
     timeout_ns: int
+    after_ns: int
+    """For how long writes go unanswered before the spacing begins."""
     sent_ns: int = 0
     silent_ns: int = NEVER
-    """When the first write since the last answered one times out."""
+    """When that time is over."""
 
     def op(self, ctx: Context) -> Step | None:
         due_ns = self.sent_ns + self.timeout_ns // ctx.clients
@@ -36,7 +38,7 @@ class Spaced(Generator, frozen=True):
         sent_ns, silent_ns = self.sent_ns, self.silent_ns
         if event.is_client and event.type is OpType.INVOKE:
             sent_ns = event.time
-            silent_ns = min(silent_ns, sent_ns + self.timeout_ns if self.is_write(event) else NEVER)
+            silent_ns = min(silent_ns, sent_ns + self.after_ns if self.is_write(event) else NEVER)
         elif event.is_client and event.type is not OpType.INFO and self.is_write(event):
             silent_ns = NEVER
         child = self.child.update(ctx, event)

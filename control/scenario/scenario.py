@@ -5,7 +5,7 @@ from __future__ import annotations
 import secrets
 from collections.abc import Callable, Iterable
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from labrys.checkers.run.facts.after_heal import Declared
 from labrys.control.base.node_names import by_role, role_of
@@ -16,12 +16,13 @@ from labrys.control.errors import UsageError
 from labrys.control.nemesis.nemesis import build_packages
 from labrys.control.nemesis.package import FaultPackage
 from labrys.control.nemesis.registry import packages_for
+from labrys.control.nemesis.timing.progress import ASKED_MIN
 from labrys.control.scenario import set_up
 from labrys.control.scenario.timing import Timing, fault_options, timing_of
 from labrys.control.spec.compose import contents
 from labrys.control.spec.compose.systems import with_volumes
 from labrys.control.systems.process_system import Access, ProcessSystem
-from labrys.control.systems.registry import find_system, find_workload
+from labrys.control.systems.registry import find_system, find_workload, operation_of
 from labrys.control.systems.roles.stack import classes_of
 from labrys.control.systems.stale_reads import is_eventual
 from labrys.workloads.builtin.bank import BankOptions
@@ -40,8 +41,6 @@ if TYPE_CHECKING:
     from labrys.control.spec.spec import Spec
 
 _System = TypeVar("_System", bound=ProcessSystem)
-_ASKED_MIN: Final = 6
-"""With a limit on stalls: the requests in a second, and those to each node within the limit."""
 
 
 class Scenario:
@@ -177,16 +176,32 @@ class Scenario:
         return is_own and self.spec.nodes == 1
 
     @property
-    def progress_within_s(self) -> float | None:
-        """The longest stall that the test or the system allows."""
+    def stated_progress_s(self) -> float | None:
+        """The longest stall that the user's test or system class allows."""
         return self.spec.progress_within or self.system.progress_within_s
+
+    @cached_property
+    def progress_within_s(self) -> float | None:
+        """The same, or else the limit of a built-in store.
+
+        That limit changes no setting of a test. It applies only to a store that labrys has
+        configured and starts empty, and only if the clients ask often enough to check it.
+        """
+        spec, operation = self.spec, operation_of(self.spec.system)
+        if self.stated_progress_s or not (limit_s := operation.progress_within_s):
+            return self.stated_progress_s
+        options, most = spec.system_options, operation.timeouts_max
+        is_slowed = any(float(options.get(name) or 0) > most[name] for name in most)
+        is_usual = not (is_slowed or spec.attach or spec.services or spec.preload)
+        is_watched = spec.ops_per_s >= ASKED_MIN and spec.op_timeout <= limit_s / ASKED_MIN
+        return limit_s if is_usual and is_watched else None
 
     @property
     def ops_per_s(self) -> float:
         """The rate of the test, raised if every node has to be asked more often to see a stall."""
-        if not (limit_s := self.progress_within_s):
+        if not (limit_s := self.stated_progress_s):
             return self.spec.ops_per_s
-        return max(self.spec.ops_per_s, _ASKED_MIN * max(1, len(self.client_nodes) / limit_s))
+        return max(self.spec.ops_per_s, ASKED_MIN * max(1, len(self.client_nodes) / limit_s))
 
     @cached_property
     def timing(self) -> Timing:

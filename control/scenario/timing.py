@@ -48,6 +48,8 @@ from labrys.control.systems.roles.stack import classes_of, without_data
 from labrys.control.systems.user_code.file_names import short_name
 from labrys.workloads import generator
 from labrys.workloads.booleans import as_boolean
+from labrys.workloads.builtin.read_write import READ_WRITE
+from labrys.workloads.builtin.register import REGISTER
 from labrys.workloads.exposure.load import load_of
 from labrys.workloads.generator import Generator, operation_plan
 from labrys.workloads.generator.context import mask_of
@@ -307,6 +309,7 @@ class Moves(FixedTimes):
             is_real=not self._backend.is_simulated,
             has_retries=bool(spec.workload_options.get("sessions")),
             has_low_limits=not limits.keys().isdisjoint(spec.system_options),
+            overwrites=spec.workload in (READ_WRITE.name, REGISTER.name),
         )
         drawn = with_commands(drawn, commands.kinds_in(spec.faults), rng)
         role = None if self._role == self._largest_role else self._role
@@ -530,15 +533,13 @@ def _in_rounds(
 ) -> Generator:
     spec, steering = scenario.spec, steering or Steering()
     clients = load or workload_operations(scenario, steering)
-    has_promise = bool(scenario.progress_within_s)
-    keeps_rate = has_promise or (spec.fault_rounds is None and script is not MaintenanceRounds)
     return nemesis.in_rounds(
         script,
         scenario.timing.timetable,
         clients,
         progress,
         scenario.ops_per_s,
-        keeps_rate=keeps_rate,
+        keeps_rate=spec.fault_rounds is None and script is not MaintenanceRounds,
         steering=steering,
     )
 

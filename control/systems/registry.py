@@ -89,15 +89,25 @@ class _Operation(NamedTuple):
     """Whether it is also operated with a single member."""
     package: str | None = None
     """Its modules `commands` and `workload` define what a user's system file would."""
+    progress_within_s: float | None = None
+    """The longest stall beside a healthy majority, with the timeouts that labrys gives it."""
+    timeouts_max: Mapping[str, int] = {}
+    """The highest values of its options for which that limit holds."""
 
     def defined(self, module: str, name: str) -> tuple[Any, ...]:
         """Return a list from one of these modules."""
         return getattr(import_module(f"{self.package}.{module}"), name) if self.package else ()
 
 
+_ELECTIONS: Final = {"election-timeout-ms": 1000}
 _OPERATIONS: Final = {
-    "etcd": _Operation(("membership",), True, "labrys.control.systems.builtin.etcd_revisions"),
-    "nats": _Operation(("membership",)),
+    "consul": _Operation(progress_within_s=30, timeouts_max={"raft-multiplier": 1}),
+    "etcd": _Operation(
+        ("membership",), True, "labrys.control.systems.builtin.etcd_revisions", 30, _ELECTIONS
+    ),
+    "nats": _Operation(("membership",), progress_within_s=60),
+    "raftkv": _Operation(progress_within_s=20, timeouts_max=_ELECTIONS),
+    **dict.fromkeys(("dqlite", "mongodb", "zookeeper"), _Operation(progress_within_s=60)),
 }
 
 _ON_OWN_SOCKETS: Final = frozenset(

@@ -34,8 +34,7 @@ _APPLICATION_COST: Final = 2
 _TIME_LIMIT_S: Final = 900.0
 """The rounds end the run long before, unless the system stops answering."""
 _OPERATIONS_MAX: Final = 1500
-_STEADY_RATE_MAX: Final = 50.0
-"""These limit the rate if a time limit or a promise of progress keeps clients from slowing down."""
+"""This limits the rate if a time limit keeps the clients from slowing down."""
 
 
 class Purpose(NamedTuple):
@@ -116,8 +115,7 @@ class Purpose(NamedTuple):
         spec, subject = seed.spec, seed.subject
         promise = subject.scenario.declared.promise
         is_costly = len(spec.roles) > 1 or (promise and promise.has_jobs)
-        is_steady = not subject.flags.isdisjoint(("time_limit", "progress_within"))
-        can_overload = self.overloads and not is_steady and "availability" not in subject.flags
+        can_overload = self.overloads and subject.flags.isdisjoint(("time_limit", "availability"))
         drawn: Fields = {
             "fault_timing": APPLICATION,
             "nodes": subject.nodes,
@@ -131,8 +129,6 @@ class Purpose(NamedTuple):
         if "time_limit" in subject.asked_for:
             drawn["fault_rounds"] = None
             drawn["rate"] = min(drawn["rate"], max(1.0, _OPERATIONS_MAX // spec.time_limit))
-        elif is_steady:
-            drawn["rate"] = min(drawn["rate"], _STEADY_RATE_MAX)
         return drawn
 
     def _options(self, subject: Subject, kind: str, episodes: int) -> Fields:

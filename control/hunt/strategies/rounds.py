@@ -143,9 +143,8 @@ def _of_sort(seed: Draw, sort: _Sort, with_another: float, options: Choices) -> 
     """Return a test of one sort, which has one more kind of fault this often."""
     subject, asked_for = seed.subject, seed.subject.asked_for
     nodes, clients = subject.fixed_nodes or sort.nodes, seed.clients(sort.concurrency)
-    rates = _MIXED.rate if "progress_within" in subject.flags else sort.rate  # they never slow down
-    drawn: Fields = {"nodes": nodes, "rate": seed.rng("rate").choice(rates), "concurrency": clients}
-    drawn["follow_leader"] = True
+    rate = seed.rng("rate").choice(sort.rate)
+    drawn: Fields = {"nodes": nodes, "rate": rate, "concurrency": clients, "follow_leader": True}
     if sort.cores and Has.SIMULATOR in subject.has and subject.is_native:
         drawn["cores"] = sort.cores
     if "fault_rounds" not in asked_for and not asked_for.isdisjoint(_TIMES):

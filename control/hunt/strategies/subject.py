@@ -96,8 +96,6 @@ class Subject:
         spec, words = self.spec, {*self.asked_for}
         if "fault_timing" in words:
             words.add(APPLICATION if spec.fault_timing == APPLICATION else CLUSTER)
-        if self.scenario.system.progress_within_s:
-            words.add("progress_within")
         return frozenset(words | {UNDER_LOAD} if is_under_load(spec) else words)
 
     @cached_property

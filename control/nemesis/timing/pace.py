@@ -24,7 +24,7 @@ from labrys.checkers.history import DEAD, PHASE
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.run.stats import OK_MIN
 from labrys.control.nemesis.package import FaultPackage
-from labrys.control.nemesis.timing.progress import Progress
+from labrys.control.nemesis.timing.progress import ASKED_MIN, Progress
 from labrys.workloads.generator import (
     MARKS,
     NEVER,
@@ -130,8 +130,14 @@ class Pace:
         """Return when the next operation may begin.
 
         While nothing is answered, clients only look for the end of that: refusals cost as much as
-        answers, and show nothing.
+        answers, and show nothing. But a stall is proved only while they keep asking.
         """
+        progress = self.progress
+        watched_ns = max(progress.suspicious_ns, progress.begun_ns + SECOND_NS // ASKED_MIN)
+        step_ns = self._completion.time + _STEP_NS // 2 if self._completion else 0
+        return max(min(self._paced_ns(), watched_ns), step_ns)
+
+    def _paced_ns(self) -> int:
         progress = self.progress
         rate_max = min(self.rate_max, _LULL_RATE) if self.is_lull() else self.rate_max
         rate = self.rate if self.keeps_rate else min(self.rate, rate_max)
@@ -143,8 +149,7 @@ class Pace:
         if may_slow_down and (has_enough or progress.unanswered >= _OUTAGE):
             outage_ns = progress.begun_ns - progress.answered_ns
             gap_ns = max(gap_ns, min(max(self.election_ns, outage_ns) // _LOOKS, SECOND_NS))
-        step_ns = self._completion.time + _STEP_NS // 2 if self._completion else 0
-        return max(progress.begun_ns + gap_ns, step_ns)
+        return progress.begun_ns + gap_ns
 
     # ---- steps ----
 

@@ -2,10 +2,15 @@
 
 from collections import Counter
 from collections.abc import Callable
+from typing import Final
 
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.promises.promise import NOT_YET
 from labrys.checkers.run.errors import error_code, is_answer
+from labrys.workloads.generator import NEVER
+
+ASKED_MIN: Final = 6
+"""With a limit on stalls: the requests in a second, and those to each node within the limit."""
 
 
 class Progress:
@@ -19,10 +24,15 @@ class Progress:
         *,
         has_one_node: bool = False,
         clients: int = 1,
+        promised_s: float | None = None,
     ) -> None:
         """`started_ns`: when the nodes were started. A cluster counts as dead if it answers no
-        write for `dead_after_s` without a fault; None: it never does."""
+        write for `dead_after_s` without a fault; None: it never does. `promised_s` is the limit on
+        stalls."""
         self.dead_after_s = dead_after_s
+        self._promised_s = promised_s
+        self._unwritten_ns: int | None = None
+        """When the first write since the last answered one began."""
         self.has_one_node = has_one_node
         """Whether all clients ask the same node."""
         self.clients = clients
@@ -54,6 +64,13 @@ class Progress:
         self._writing: set[int | str] = set()
         self._asking: set[int | str] = set()
 
+    @property
+    def suspicious_ns(self) -> int:
+        """From when on the wait for a write is long enough to become a stall."""
+        if self._promised_s is None or self._unwritten_ns is None:
+            return NEVER
+        return self._unwritten_ns + round(self._promised_s * 1e9 / ASKED_MIN)
+
     def mark(self) -> None:
         """Count writes and answers anew."""
         self.writes = []
@@ -72,6 +89,7 @@ class Progress:
             self._asking.add(op.process)
             if self._is_write(op):
                 self._writing.add(op.process)
+                self._unwritten_ns = self._unwritten_ns or op.time
             return
         is_ok = op.type is OpType.OK
         self.oks += is_ok
@@ -81,6 +99,8 @@ class Progress:
         if is_answer(op) or error_code(op) == NOT_YET:
             self.is_answered[op.f], self.answered_ns, self.unanswered = True, op.time, 0
             self.serving.add(op.node)
+            if self._unwritten_ns is not None and self._is_write(op):
+                self._unwritten_ns = None
             if op.process in self._asking:
                 self.answers[op.node] += 1
         if is_ok and op.process in self._writing:

@@ -127,7 +127,7 @@ class Waiting:
                 isinstance(workload, PromiseWorkload) and workload.states_patience
             )
         else:
-            is_promised = awaited is Awaited.RECOVERY and scenario.progress_within_s
+            is_promised = awaited is Awaited.RECOVERY and scenario.stated_progress_s
             is_stated = bool(self._healthy_within_s(part) or is_promised)
         if scenario.backend.is_simulated:
             can_wait = self.can_skip

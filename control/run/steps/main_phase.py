@@ -157,10 +157,13 @@ class MainPhase:
             None if spec.fault_rounds is None else self._dead_after_s(),
             has_one_node=len(scenario.client_nodes) == 1,
             clients=spec.concurrency,
+            promised_s=scenario.progress_within_s,
         )
         both = scenario.timing.generator(scenario, self._deployment.nemesis, progress)
         if scenario.progress_within_s and not spec.is_listed:
-            both = Spaced(both, self._recording.is_write, round(spec.op_timeout * 1e9))
+            timeout_ns, limit_ns = round(spec.op_timeout * 1e9), scenario.progress_within_s * 1e9
+            after_ns = max(timeout_ns, round(limit_ns) - 2 * timeout_ns)
+            both = Spaced(both, self._recording.is_write, timeout_ns, after_ns)
         if (owed := self._owed()) is not None:
             rest = partial(Overtime, length_ns=0) if spec.regression else None
             return WithOwedFaults(both, owed, rest)
@@ -206,4 +209,4 @@ class MainPhase:
         is_patient &= not self._scenario.timing.paces_clients
         usual_s = _SIMULATED_DEAD_S if is_patient else self._timeouts.healthy_s
         # A stall has to outlast the promise, or the run would not show that it is broken.
-        return max(usual_s, system.healthy_within_s, 2 * promised_s)
+        return max(usual_s, system.healthy_within_s, 1.5 * promised_s)

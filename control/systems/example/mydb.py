@@ -23,7 +23,7 @@ class MyDb(ProcessSystem):  # `labrys docs own-system` explains each part
         return f"{self.home(node)}/data"
 
     def leaders(self) -> tuple[str, ...]:  # optional: for faults that aim at the leader
-        return self.nodes[:1]
+        return self.nodes[:1]  # if any majority can serve, also set progress_within_s = 20
 
     def client(self, node: str, access: Access) -> JsonClient:
         return MyDbClient(self.url(node), access.timeout_s)

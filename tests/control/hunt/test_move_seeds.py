@@ -4,6 +4,7 @@ from functools import partial
 from itertools import combinations
 
 import pytest
+from msgspec.structs import replace
 from tests.control.hunt.test_small_seeds import MYDB, seeds
 from tests.control.hunt.test_strategies import strategies
 from tests.control.sim.events.test_events import played
@@ -127,9 +128,9 @@ def test_no_seed_plays_moves_against_what_was_given(given):
     assert all(spec.moves is None for spec in seeds(range(8), **given))
 
 
-def test_a_promise_of_progress_removes_no_moves():
-    promised, plain = seeds(range(20), progress_within=20), seeds(range(20))
-    assert [spec.moves for spec in promised] == [spec.moves for spec in plain]
+def test_a_promise_of_progress_changes_no_seed():
+    promised, plain = seeds(range(40), progress_within=20), seeds(range(40))
+    assert [replace(spec, progress_within=None) for spec in promised] == plain
 
 
 def test_moves_keep_the_given_faults_nodes_and_clients():

@@ -64,10 +64,6 @@ def test_seeds_stay_small_with_any_number_of_clients(concurrency):
     assert all(spec.fault_rounds and spec.concurrency == concurrency for spec in drawn)
 
 
-def test_clients_that_never_slow_down_get_a_low_rate():
-    assert max(spec.rate for spec in seeds(range(11), progress_within=5)) <= 50
-
-
 def test_pivots_use_only_the_kinds_that_were_given():
     drawn = seeds(range(11), faults=["pause", "delay"])
     assert any(spec.pivots for spec in drawn)

@@ -47,6 +47,20 @@ def test_drawn_moves_are_valid_and_use_each_kind_that_they_can(kinds, has_minori
     assert set().union(*(move.kinds for move in drawn)) == usable
 
 
+@pytest.mark.parametrize(("workload", "reads_back"), [("read-write", True), ("append", False)])
+def test_unanswered_writes_are_read_back_if_the_next_write_would_hide_them(workload, reads_back):
+    fields = {"moves": 200, "workload": workload, "faults": ["partition", "kill"]}
+    drawn = Scenario(resolve(BASE | fields)).timing.moves
+    in_doubt = [
+        move
+        for before, move in pairwise(drawn)
+        if move.burst or before.burst or before.until_sent or before.until_heard
+        if not (move.until_sent or move.until_heard)
+    ]
+    assert len(in_doubt) > 20
+    assert all(move.read_first for move in in_doubt) == reads_back
+
+
 def drawn_for(faults, count=300):
     return drawn_moves(count, faults, random.Random(1), has_minority=True, has_files=True)
 

@@ -61,10 +61,17 @@ class Store:
 
 
 def played(
-    store: Store, *kinds: Any, rounds: int = 6, seed: int = 1, keeps_rate: bool = False, **more: Any
+    store: Store,
+    *kinds: Any,
+    rounds: int = 6,
+    seed: int = 1,
+    keeps_rate: bool = False,
+    promised_s: float | None = None,
+    **more: Any,
 ) -> list[Op]:
     clients = gen.clients(gen.repeat(gen.template("write")))
-    pace = Pace(Progress(lambda op: True, 0), random.Random(seed), rate=20, keeps_rate=keeps_rate)
+    progress = Progress(lambda op: True, 0, promised_s=promised_s)
+    pace = Pace(progress, random.Random(seed), rate=20, keeps_rate=keeps_rate)
     steps = MixedRounds(kinds, Timetable(5.0, rounds=rounds, **more), str(seed), pace).steps()
     both = InRounds(clients, pace, steps)
     return simulate(both, clients=3, system=store, seed=seed, ops_max=20_000)
@@ -97,6 +104,14 @@ def test_clients_slow_down_in_an_outage_unless_its_length_is_judged() -> None:
 
     assert refused() < 6 * 30
     assert refused(keeps_rate=True) > 6 * 90
+
+
+def test_a_limit_on_stalls_adds_requests_only_to_long_outages() -> None:
+    assert played(Store(2), ISOLATE, promised_s=20) == played(Store(2), ISOLATE)
+    history = played(Store(9), ISOLATE, rounds=1, promised_s=6)
+    times = [op.time for op in history if op.type is OpType.FAIL]
+    assert len(times) > 8 * 6
+    assert all(b - a <= SECOND // 6 for a, b in pairwise(times) if a > times[0] + SECOND)
 
 
 def test_one_partition_may_follow_another_without_a_heal() -> None:

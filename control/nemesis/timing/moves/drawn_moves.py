@@ -57,15 +57,24 @@ def drawn_moves(
     is_real: bool = False,
     has_retries: bool = False,
     has_low_limits: bool = False,
+    overwrites: bool = False,
 ) -> list[Move]:
     """Return `count` moves that use these kinds of faults, and respect their options.
 
     `has_files` says whether the file operations of the nodes can be seen. A move on real nodes
     takes about a second, so if it `is_real`, the list has each episode once before any comes again.
     If its clients repeat their requests, it begins with episodes that make them do so. A simulated
-    list begins with one for snapshots if the test `has_low_limits` on the store's log.
+    list begins with one for snapshots if the test `has_low_limits` on the store's log. If the
+    workload `overwrites` its values, a cluster's unanswered writes are read back before that.
     """
-    dice = Dice(faults, rng, has_minority=has_minority, has_files=has_files, is_real=is_real)
+    dice = Dice(
+        faults,
+        rng,
+        has_minority=has_minority,
+        has_files=has_files,
+        is_real=is_real,
+        reads_back=overwrites and has_minority,
+    )
     options = faults if isinstance(faults, Mapping) else {}
     limited = {kind for kind in options if conditions.has_choices(options[kind])}
     others = [kind for kind in faults if kind not in KINDS and has_minority]

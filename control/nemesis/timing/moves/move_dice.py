@@ -50,7 +50,11 @@ class Dice:
         has_minority: bool,
         has_files: bool,
         is_real: bool = False,
+        reads_back: bool = False,
     ) -> None:
+        self._reads_back = reads_back
+        self._has_unanswered = False
+        """Whether the last move has left writes without an answer, which may still take effect."""
         self._on_top = _ON_TOP_OF_REAL if is_real else ON_TOP
         self.kinds, self.rng = kinds, rng
         self.away = [kind for kind in AWAY if kind in kinds and has_minority]
@@ -81,10 +85,13 @@ class Dice:
         ways = [how for how in crashes if kind_of(how) in self.kinds] or self.crashes
         is_crashed = ways and self.chance(restart)
         is_weakened = self.brief_kinds and self.chance(_WITH_ANOTHER)
+        is_at_step = not fields.keys().isdisjoint(_AT_STEP)
+        is_in_doubt = self._reads_back and (self._has_unanswered or bool(fields.get("burst")))
+        self._has_unanswered = is_at_step or bool(fields.get("burst") or fields.get("write_away"))
         usual: dict[str, Any] = {
             "restart": self.pick(*ways) if is_crashed else None,
             "also": next(self.in_turn) if is_weakened else None,
-            "read_first": self.chance(_READ_FIRST) and fields.keys().isdisjoint(_AT_STEP),
+            "read_first": (self.chance(_READ_FIRST) or is_in_doubt) and not is_at_step,
             "hasty": self.chance(0.7) and not fields.get("under"),
             "read_last": True,
         }
