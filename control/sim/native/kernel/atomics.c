@@ -192,16 +192,18 @@ static bool is_useless(const u8 *changed) {
     return *visits == USELESS_VISITS;
 }
 
+/* A Python thread has better points than those in the C library. But there too it has to rest,
+ * since an extension may be polling under a lock for a thread that is delayed. */
 static void reach_atomic(void) {
     const Registers *registers = &current->registers;
     bool is_for_python = current->race.python_state && is_in_deferred_library(registers->rip);
-    if (thread_count == 1 || is_for_python) {
+    if (thread_count == 1 || (is_for_python && current->race.planned)) {
         return;
     }
     if (++current->race.busy_points > ATOMICS_PER_REST) {
         plan_rest();
         serve_delay();
-    } else {
+    } else if (!is_for_python) {
         maybe_delay(mix(registers->rip % PAGE_BYTES, registers->rsp % ATOMIC_DEPTH_BYTES),
                     is_in_go_runtime() ? MINOR_POINT : USUAL_POINT);
     }

@@ -23,6 +23,7 @@ COMPILERS = {
     "c": ["cc", "-O2", "-w", "-pthread", SOURCES / "races.c"],
     "static c": ["cc", "-O2", "-w", "-pthread", "-static", "-s", SOURCES / "races.c"],
     "library": ["cc", "-O2", "-w", "-pthread", "-shared", "-fPIC", SOURCES / "races.c"],
+    "polling": ["cc", "-O2", "-pthread", "-shared", "-fPIC", SOURCES / "polling.c"],
     "exchanges": ["cc", "-O2", "-pthread", SOURCES / "exchanges.c"],
     "crowd": ["cc", "-O2", "-w", "-pthread", SOURCES / "crowd.c"],
     "rust": ["rustc", "--edition=2024", "-O", "-Ctarget-feature=+crt-static", SOURCES / "races.rs"],
@@ -48,6 +49,12 @@ WITH_TRACER = """
     thread.start()
     thread.join()
     print(sys.gettrace() is tracer, sys.getprofile(), sys.customized, flush=True)
+"""
+POLLING = """
+    import ctypes, sys, threading
+
+    polls = ctypes.CDLL(sys.argv[1]).polls
+    threading.Thread(target=lambda: print(polls(), flush=True)).start()
 """
 SPINNING = """
     import threading, time
@@ -197,6 +204,11 @@ def test_a_program_keeps_its_sitecustomize_and_its_trace_function(folder):
 
 def test_a_python_thread_that_spins_lets_time_pass(folder):
     assert run(folder, [sys.executable, "-S", PROGRAM], program=SPINNING)[0] == "done"
+
+
+def test_an_extension_that_polls_under_a_lock_lets_time_pass(folder, compiled):
+    argv = [sys.executable, "-S", PROGRAM, compiled("polling")]
+    assert 1 < int(run(folder, argv, program=POLLING)[0]) < 100_000
 
 
 def test_an_emulated_exchange_has_the_effect_of_a_real_one(folder, compiled):
