@@ -92,20 +92,22 @@ def test_a_health_check_gives_the_version_but_is_a_step_only_if_it_sets_somethin
 
 
 @pytest.mark.integration(needs="netns")
-def test_the_commands_of_a_partition_cut_and_heal_it():
+@pytest.mark.parametrize(("rejects", "error"), [(False, "timed out"), (True, "No route")])
+def test_the_commands_of_a_partition_cut_and_heal_it(rejects, error):
     machines = Namespaces(NODES)
     network = "\n".join([*machines.preparation()][1].split("\n")[1:-2])
-    cut, heal = fault_commands(planned("partition", grudge=ISOLATED), machines)
+    cut, heal = fault_commands(planned("partition", grudge=ISOLATED, rejects=rejects), machines)
 
     def connect(source, timeout_s):
         program = f"import socket; socket.create_connection(('10.77.0.2', 9), {timeout_s})"
         return f'ip netns exec {source} {sys.executable} -c "{program}" 2>&1 | tail -1'
 
-    lines = [network, cut, connect("clients", 30), connect("n1", 0.3), heal, connect("n1", 30)]
+    across = connect("n1", 30 if rejects else 0.3)
+    lines = [network, cut, connect("clients", 30), across, heal, connect("n1", 30)]
     script = "\n".join(["mount -t tmpfs none /run", *lines])
     words = ["unshare", "--map-root-user", "--mount", "--net", "bash", "-ec", script]
     said = subprocess.check_output(words, text=True, env={"PATH": search_path()})
-    assert re.findall("refused|timed out", said) == ["refused", "timed out", "refused"]
+    assert re.findall("refused|timed out|No route", said) == ["refused", error, "refused"]
 
 
 @pytest.mark.integration
