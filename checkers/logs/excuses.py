@@ -226,14 +226,15 @@ class Excuses:
         """Return until when a database may be waiting for the wall clock to catch up."""
         return max((until_ns for _, until_ns in self._clock_setbacks()), default=0)
 
-    def aftermaths(self, last_write_ns: int) -> Iterator[tuple[int, int]]:
-        """Yield the times in which a correct node may not serve, although its fault is undone."""
+    def aftermaths(self) -> Iterator[tuple[int, int]]:
+        """Yield the times in which a correct node may not serve, although its fault is undone.
+
+        A process that has survived disk errors may pass writes on, and still store nothing.
+        """
         yield from ((self._story(event)[0].time, FOREVER) for event, _ in self._losses())
         yield from self._clock_setbacks()
         for repair, facts in self._disk_errors():
-            if last_write_ns > self._limit_ns(repair):
-                yield self._story(repair)[0].time, self._limit_ns(repair)
-            elif "age_ms" in facts or "lives" not in facts:  # The same process is still running.
+            if "age_ms" in facts or "lives" not in facts:  # The same process is still running.
                 ends = (each.time for each in self._events if effects_of(each).ends_process)
                 until_ns = next((end for end in ends if end > repair.time), FOREVER)
                 yield self._story(repair)[0].time, until_ns

@@ -4,7 +4,7 @@ A stall is a wait of the timeline. It counts for as long as the same majority of
 fault, nor by what a fault has left behind: other nodes have every right to stall.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
 from labrys.checkers.fault import FaultEvent, FaultStage
@@ -47,16 +47,14 @@ class Stalls:
         nodes: Sequence[str],
         faults: Sequence[FaultEvent],
         roles: Sequence[Sequence[str]],
-        last_write_ns: Mapping[str, int],
     ) -> None:
-        """`last_write_ns` has, for each node, when the last write that it acknowledged began."""
         self._timeline = timeline
         self._nodes = nodes
         self._roles = [{*each} for each in roles or [nodes]]
         aftermaths = (
             _Hit(start_ns, end_ns, frozenset({node}))
             for node in nodes
-            for start_ns, end_ns in Excuses(faults, node).aftermaths(last_write_ns.get(node, -1))
+            for start_ns, end_ns in Excuses(faults, node).aftermaths()
         )
         self._hits = sorted([*_hits(nodes, faults), *aftermaths], key=lambda hit: hit.start_ns)
 

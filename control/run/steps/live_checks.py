@@ -117,7 +117,8 @@ class LiveChecks:
             return "a possible expiry"
         progress = checkers.get(liveness.NAME)
         if self._has_seen_stall and progress and progress.verdict is not Verdict.INVALID:
-            return "a possible stall"
+            has_other = any(each.verdict is Verdict.INVALID for each in checkers.values())
+            return None if has_other else "a possible stall"
         logs = checkers.get(LogPatterns.name)
         is_excused = self._has_seen_crash and logs and logs.verdict is not Verdict.INVALID
         return "a harmless exit" if is_excused else None

@@ -84,15 +84,18 @@ def test_what_excuses_a_node_from_recovering_keeps_it_out_of_the_majority(
     assert result.verdict is (Verdict.VALID if is_excused else Verdict.INVALID)
 
 
-@pytest.mark.parametrize("cure", ["kill", "write", "catch-up"])
-def test_a_node_is_in_the_majority_again_once_its_excuse_has_ended(cure):
+@pytest.mark.parametrize(
+    ("cure", "is_back"), [("kill", True), ("write", False), ("catch-up", True)]
+)
+def test_a_node_is_in_the_majority_again_once_its_excuse_has_ended(cure, is_back):
     run, errors = stalled(25), {"n2": {"failed": 1, "lives": [1, 1], "age_ms": 500}}
     if cure == "catch-up":
         run.fault("clock", ["n2"], 0, 0.5, plan={"mode": "jump", "jump_ms": -100})
     else:
         run.fault("disk", ["n2"], 0, 0.5, plan={"mode": "error"}, observed=errors)
         run.op("write", "n2") if cure == "write" else run.fault("kill", ["n2"], 0.6, 0.7)
-    assert judged(run.fault("kill", ["n3"], 1, 26), progress_within_s=10).verdict is Verdict.INVALID
+    result = judged(run.fault("kill", ["n3"], 1, 26), progress_within_s=10)
+    assert result.verdict is (Verdict.INVALID if is_back else Verdict.VALID)
 
 
 def test_progress_is_promised_only_beside_a_majority_of_every_role():
