@@ -4,6 +4,7 @@
     python -m benchmarks.real_hunts --before d7d00be3              # side by side with a commit
     python -m benchmarks.real_hunts --aside                        # the other 26 bugs
     python -m benchmarks.real_hunts --store raft --budget 120      # a store of the yardstick
+    python -m benchmarks.real_hunts --store raft --status          # and with its Raft status
     python -m benchmarks.real_hunts --env netns --budget 90        # quicker, to compare designs
     python -m benchmarks.real_hunts --without gates --examine      # also with pivots; with causes
     python -m benchmarks.real_hunts --write                        # both halves; replaces the table
@@ -36,6 +37,7 @@ from benchmarks._measuring.rig import Labrys, rigs
 from benchmarks.yardstick._stores import RAFTKV, Bug, bugs_of, stores, system, without_script
 
 _LAP = 100
+_WITH_STATUS = "with_status.py"
 _POLL_S = 0.2
 _ENDS_WITHIN_S = 180.0
 
@@ -91,7 +93,9 @@ def hunt(rig: Labrys, bug: Bug, options: argparse.Namespace) -> Hunted:
     with tempfile.TemporaryDirectory(prefix="real-hunts-") as temporary:
         folder = (options.keep / rig.name / bug.name) if options.keep else Path(temporary)
         folder.mkdir(parents=True, exist_ok=True)
-        words = ["--env", options.env, "--system", system(bug.store), "--runs-dir", str(folder)]
+        file = system(bug.store)
+        file = str(Path(file).with_name(_WITH_STATUS)) if options.status else file
+        words = ["--env", options.env, "--system", file, "--runs-dir", str(folder)]
         words += ["--bug", bug.name, "--no-invariants"] if bug.store == RAFTKV else bug.flags
         words += ["--seed", str(first_seed(bug, options.offset))]
         command = rig._command("hunt", *words, "--time-budget", f"{options.budget}s")
@@ -183,6 +187,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--env", default="docker")
     parser.add_argument("--store", default=RAFTKV, choices=[RAFTKV, *stores()])
+    parser.add_argument("--status", action="store_true", help="use the status of --store raft")
     parser.add_argument("--budget", type=int, default=300, help="seconds for each hunt (300)")
     parser.add_argument("--aside", action="store_true", help="the bugs that are kept aside")
     parser.add_argument(
@@ -199,6 +204,8 @@ def main() -> None:
     page.refuse_beside_write(parser, options, "aside", "only", "before", "without", "keep")
     if options.write and options.store != RAFTKV:
         parser.error(f"--write stores the table of {RAFTKV}; leave out --store")
+    if options.status and options.store != "raft":
+        parser.error("--status needs --store raft")
     known, names = {bug.name: bug for bug in bugs_of(options.store)}, options.only or []
     if unknown := [name for name in names if name not in known]:
         parser.error(f"no such bug: {', '.join(unknown)}")

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import random
 import time
+import zlib
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
@@ -82,6 +83,9 @@ class Raft:
         if request["op"] == "health":
             is_healthy = self._role == "leader" or self._is_caught_up
             answer({"value": None if is_healthy else "has not caught up with a leader"})
+        elif request["op"] == "status":
+            status = {"role": self._role, "term": self._storage.term, "applied": self._commit}
+            answer({"value": status | {"state_hash": zlib.crc32(self._machine.state().encode())}})
         elif self._role != "leader":
             answer({"error": "not-leader"})
         elif request["op"] == "get":
