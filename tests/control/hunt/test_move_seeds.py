@@ -83,6 +83,13 @@ def test_a_low_limit_lets_a_deposed_leader_return_to_a_snapshot_within_its_log(o
     assert is_overtaken is ("snapshot-every" in options)
 
 
+def test_a_pair_of_conditions_gets_the_same_moves_with_a_low_limit():
+    fields = {"env": "sim", "system": MYDB, "seed": 1, "nodes": 3, "moves": 20}
+    fields["faults"] = ["partition", "kill", "delay", "disk"]
+    lowered = resolve(fields | {"system_options": {"snapshot-every": 10}})
+    assert Scenario(lowered).timing.moves == Scenario(resolve(fields)).timing.moves
+
+
 def test_the_faults_on_which_a_protocol_relies_meet_first():
     drawn = strategies(30, system="raftkv", no_invariants=True)
     disks, leases, members = [spec for name, spec in drawn if name == "pairs"][:3]

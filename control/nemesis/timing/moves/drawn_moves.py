@@ -84,8 +84,9 @@ def drawn_moves(
     if is_real:
         moves = _without_repeats(dice, themes, under, has_retries=has_retries)
     else:
-        opening = themes.overtaken_log() if has_low_limits and PARTITION in dice.away else ()
-        moves = chain(opening, _endless(dice, themes, under))
+        has_pairs = len({*others} & {*conditions.FAILURES}) > 1  # They need all the moves.
+        has_opening = has_low_limits and PARTITION in dice.away and not has_pairs
+        moves = chain(themes.overtaken_log() if has_opening else (), _endless(dice, themes, under))
     drawn = [*islice(moves, count - len(ending)), *ending]
     return [*map(_before, drawn, [*drawn[1:], Move()])] if is_real else drawn
 
