@@ -194,7 +194,7 @@ class Scenario:
         is_slowed = any(float(options.get(name) or 0) > most[name] for name in most)
         is_usual = not (is_slowed or spec.attach or spec.services or spec.preload)
         is_watched = spec.ops_per_s >= ASKED_MIN and spec.op_timeout <= limit_s / ASKED_MIN
-        return limit_s if is_usual and is_watched else None
+        return limit_s if is_usual and is_watched and spec.nodes <= operation.voters_max else None
 
     @property
     def ops_per_s(self) -> float:

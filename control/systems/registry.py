@@ -1,5 +1,6 @@
 """Finds systems and workloads by name, including those in users' files."""
 
+import math
 import sys
 from collections.abc import Iterator, Mapping
 from importlib import import_module
@@ -93,6 +94,8 @@ class _Operation(NamedTuple):
     """The longest stall beside a healthy majority, with the timeouts that labrys gives it."""
     timeouts_max: Mapping[str, int] = {}
     """The highest values of its options for which that limit holds."""
+    voters_max: float = math.inf
+    """With more nodes, a majority of them may not be a majority of the voters."""
 
     def defined(self, module: str, name: str) -> tuple[Any, ...]:
         """Return a list from one of these modules."""
@@ -101,13 +104,11 @@ class _Operation(NamedTuple):
 
 _ELECTIONS: Final = {"election-timeout-ms": 1000}
 _OPERATIONS: Final = {
-    "consul": _Operation(progress_within_s=30, timeouts_max={"raft-multiplier": 1}),
     "etcd": _Operation(
         ("membership",), True, "labrys.control.systems.builtin.etcd_revisions", 30, _ELECTIONS
     ),
-    "nats": _Operation(("membership",), progress_within_s=60),
+    "nats": _Operation(("membership",), progress_within_s=60, voters_max=5),
     "raftkv": _Operation(progress_within_s=20, timeouts_max=_ELECTIONS),
-    **dict.fromkeys(("dqlite", "mongodb", "zookeeper"), _Operation(progress_within_s=60)),
 }
 
 _ON_OWN_SOCKETS: Final = frozenset(

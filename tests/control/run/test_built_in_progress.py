@@ -8,6 +8,8 @@ from tests.whole_runs import labrys
 from labrys.control.scenario.resolve import resolve
 from labrys.control.scenario.scenario import Scenario
 
+pytestmark = pytest.mark.usefixtures("assumed_kernel")
+
 
 def scenario(**fields):
     return Scenario(resolve({"env": "sim", "nodes": 3, "seed": 1, **fields}))
@@ -23,6 +25,9 @@ def scenario(**fields):
         ({"rate": 1}, None),
         ({"op_timeout": 10}, None),
         ({"preload": 1000}, None),
+        ({"system": "nats", "nodes": 5}, 60),
+        ({"system": "nats", "nodes": 7}, None),
+        ({"system": "consul"}, None),  # It removes failed servers by itself.
     ],
     ids=str,
 )
