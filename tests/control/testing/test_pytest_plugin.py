@@ -486,7 +486,8 @@ def test_what_the_page_begins_with_runs(session: Session) -> None:
 def test_the_example_runs_and_stands_on_the_page(pytester: pytest.Pytester) -> None:
     for name in ("seats.py", "test_seats.py"):
         shutil.copy(EXAMPLES / name, pytester.path)
-    outcome = pytester.runpytest_inprocess(
+    # In this process, pytest may warn of plugins that other tests have imported.
+    outcome = pytester.runpytest_subprocess(
         *QUIET, "-W", "error", "--labrys-env", "sim", "--labrys-seed", "1"
     )
     outcome.assert_outcomes(passed=2, xfailed=1)

@@ -433,6 +433,8 @@ runpy.run_module({clock_page.__name__!r}, run_name="__main__")
 """
 """Imitates a kernel with CONFIG_PROC_MEM_FORCE_PTRACE."""
 _USUAL = ("-m", clock_page.__name__)
+_REALTIME_COARSE = 5
+"""The clock of `time()`, which is up to a tick behind the precise one."""
 
 
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="machine code for x86-64 only")
@@ -468,10 +470,10 @@ def test_clocks_of_a_program_that_asks_no_library(page, library, tmp_path, flags
 
         def ahead_s():
             """Of wall clock, monotonic clock, time of day and whole seconds."""
-            before = (time.time(), time.monotonic())
+            before = (time.time(), time.monotonic(), int(time.clock_gettime(_REALTIME_COARSE)))
             process.stdin.write("\n")
             wall, mono, of_day, whole = json.loads(process.stdout.readline())
-            return wall - before[0], mono - before[1], of_day - before[0], whole - int(before[0])
+            return wall - before[0], mono - before[1], of_day - before[0], whole - before[2]
 
         assert all(0 <= ahead < 10 for ahead in ahead_s())
         set_clocks(wall_ns=-(10**12), skip_ns=10**12)
