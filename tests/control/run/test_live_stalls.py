@@ -7,6 +7,8 @@ import pytest
 from tests.whole_runs import labrys
 
 from labrys.checkers.checker import Evidence
+from labrys.checkers.logs.checker import LogPatterns
+from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.cli.main import main
 from labrys.control.judging.live_stalls import LiveStalls
 
@@ -64,3 +66,14 @@ def test_a_stall_that_the_final_check_does_not_confirm_is_no_verdict(tmp_path, m
         main(command(tmp_path, "all"))
     assert ended.value.code == 0
     assert "only a possible stall; beginning again" in "".join(capsys.readouterr())
+
+
+def test_a_stall_that_is_not_confirmed_hides_no_other_finding(tmp_path, monkeypatch, capsys):
+    init = LiveStalls.__init__
+    monkeypatch.setattr(LiveStalls, "__init__", lambda self, test, _: init(self, test, Evidence))
+    monkeypatch.setattr(LogPatterns, "check", lambda *_: CheckResult(Verdict.INVALID, "a crash"))
+    with pytest.raises(SystemExit) as ended:
+        main(command(tmp_path, "all"))
+    assert ended.value.code == 1
+    assert results_in(tmp_path)["ended_at_violation"]
+    assert "beginning again" not in "".join(capsys.readouterr())
