@@ -252,6 +252,11 @@ class Past:
         return [key for key in keys if key in chosen]
 
 
+def overwrites(workload: Workload[Any]) -> bool:
+    """Whether a write of this workload hides earlier ones."""
+    return (recipe := _recipe_of(workload)) is not None and recipe.overwrites
+
+
 def _recipe_of(workload: Workload[Any]) -> _Recipe | None:
     return _RECIPES.get(workload.model) if isinstance(workload.model, str) else None
 

@@ -43,14 +43,13 @@ from labrys.control.nemesis.timing.progress import Progress
 from labrys.control.nemesis.timing.rounds import MixedRounds
 from labrys.control.nemesis.timing.schedule import Timetable
 from labrys.control.systems.base import KeepsData
-from labrys.control.systems.registry import faults_in_file_of, find_system
+from labrys.control.systems.registry import faults_in_file_of, find_system, find_workload
 from labrys.control.systems.roles.stack import classes_of, without_data
 from labrys.control.systems.user_code.file_names import short_name
 from labrys.workloads import generator
 from labrys.workloads.booleans import as_boolean
-from labrys.workloads.builtin.read_write import READ_WRITE
-from labrys.workloads.builtin.register import REGISTER
 from labrys.workloads.exposure.load import load_of
+from labrys.workloads.final_writes import overwrites
 from labrys.workloads.generator import Generator, operation_plan
 from labrys.workloads.generator.context import mask_of
 from labrys.workloads.promises.planner import Planning
@@ -309,7 +308,7 @@ class Moves(FixedTimes):
             is_real=not self._backend.is_simulated,
             has_retries=bool(spec.workload_options.get("sessions")),
             has_low_limits=not limits.keys().isdisjoint(spec.system_options),
-            overwrites=spec.workload in (READ_WRITE.name, REGISTER.name),
+            overwrites=overwrites(find_workload(spec.workload, spec.system)),
         )
         drawn = with_commands(drawn, commands.kinds_in(spec.faults), rng)
         role = None if self._role == self._largest_role else self._role

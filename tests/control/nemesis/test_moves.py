@@ -47,7 +47,9 @@ def test_drawn_moves_are_valid_and_use_each_kind_that_they_can(kinds, has_minori
     assert set().union(*(move.kinds for move in drawn)) == usable
 
 
-@pytest.mark.parametrize(("workload", "reads_back"), [("read-write", True), ("append", False)])
+@pytest.mark.parametrize(
+    ("workload", "reads_back"), [("read-write", True), ("rw-register", True), ("append", False)]
+)
 def test_unanswered_writes_are_read_back_if_the_next_write_would_hide_them(workload, reads_back):
     fields = {"moves": 200, "workload": workload, "faults": ["partition", "kill"]}
     drawn = Scenario(resolve(BASE | fields)).timing.moves
