@@ -13,6 +13,7 @@ import os
 import re
 import subprocess
 from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 from itertools import product
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -20,7 +21,7 @@ from typing import Final, NamedTuple
 from benchmarks._measuring import page
 from benchmarks._measuring.command_line import first_seeds, positive, run_main
 from benchmarks._measuring.results import described, verdicts
-from benchmarks._measuring.rig import Labrys, Run
+from benchmarks._measuring.rig import Labrys, Run, continued
 from benchmarks._measuring.running import each
 
 from labrys.control.systems.builtin.etcd import Etcd
@@ -135,17 +136,14 @@ def search(
     words += [f"--system-option={k}={v}" for k, v in releases.options(release).items()]
     found: dict[Row, Found] = {}
     runs: list[Run] = []
-    cpu_s = 0.0
-    while cpu_s < budget_s and not own.issubset(found):
-        hunt = releases.rig(release).hunt(words, seed, budget_s - cpu_s, runs_dir, is_endless=False)
+    begin = partial(releases.rig(release).hunt, words, runs_dir=runs_dir, is_endless=False)
+    for hunt in continued(begin, seed, budget_s) if own else ():
         runs += hunt.runs
-        cpu_s += hunt.cpu_s
         for run, row in product(hunt.runs, rows):
             if row not in found and row.explains(run) and _is_fixed(releases, row, run):
-                found[row] = Found(run, cpu_s)
-        if all(run.verdict == "error" for run in hunt.runs):
+                found[row] = Found(run, hunt.cpu_s)
+        if own.issubset(found):
             break
-        seed = max(run.seed for run in hunt.runs) + 1
     return found, runs
 
 

@@ -4,7 +4,7 @@ import json
 import math
 import subprocess
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
@@ -135,6 +135,21 @@ class Labrys(NamedTuple):
         module = ["benchmarks._measuring.without", self.without] if self.without else ["labrys"]
         before = ["env", f"PATH={self.path}"] if self.path else []
         return [*before, str(self.python), "-m", *module, command, "--json", *words]
+
+
+def continued(hunt: Callable[[int, float], Hunt], seed: int, budget_s: float) -> Iterator[Hunt]:
+    """Yield hunts until the budget is used up, each from the seed after the last one.
+
+    `hunt` gets a first seed and a budget. The CPU time of each includes that of the earlier ones.
+    """
+    cpu_s = 0.0
+    while cpu_s < budget_s:
+        last = hunt(seed, budget_s - cpu_s)
+        cpu_s += last.cpu_s
+        yield last._replace(cpu_s=cpu_s)
+        if all(run.verdict == "error" for run in last.runs):
+            return
+        seed = max(run.seed for run in last.runs) + 1
 
 
 def rigs(before: str | None, folder: Path, without: Sequence[str] = ()) -> list[Labrys]:

@@ -2,12 +2,13 @@
 
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from itertools import product
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from benchmarks._measuring.results import HEADING, Plan, Result, described, verdicts
-from benchmarks._measuring.rig import Hunt, Labrys, Run
+from benchmarks._measuring.rig import Hunt, Labrys, Run, continued
 from benchmarks._measuring.running import each
 from benchmarks.published._catalogue import DEBIAN, Bug
 
@@ -93,10 +94,10 @@ def search(
     broken, fixed = (Target(bug.system_file(), one) for one in (bug.broken, bug.fixed))
     runs: list[Run] = []
     cpu_s = 0.0
-    while cpu_s < budget_s:
-        hunt = rig.hunt([*broken.words, *words], seed, budget_s - cpu_s, runs_dir, is_endless=False)
+    begin = partial(rig.hunt, [*broken.words, *words], runs_dir=runs_dir, is_endless=False)
+    for hunt in continued(begin, seed, budget_s):
         runs += hunt.runs
-        cpu_s += hunt.cpu_s
+        cpu_s = hunt.cpu_s
         for run in hunt.runs:
             if run.verdict != "invalid" or not run.path:
                 continue
@@ -104,9 +105,6 @@ def search(
                 continue
             if failures := only_when_broken(run, rig.test(fixed.in_spec(run.spec()))):
                 return Hunt(runs, cpu_s, run._replace(failures=failures))
-        if all(run.verdict == "error" for run in hunt.runs):
-            break
-        seed = max(run.seed for run in hunt.runs) + 1
     return Hunt(runs, cpu_s)
 
 

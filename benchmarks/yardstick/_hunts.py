@@ -3,21 +3,23 @@
 import math
 import sys
 from collections.abc import Iterator, Sequence
+from functools import partial
 from itertools import product
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
 from benchmarks._measuring.results import HEADING, Plan, Result, false_alarms
-from benchmarks._measuring.rig import Hunt, Labrys
+from benchmarks._measuring.rig import Hunt, Labrys, Run, continued
 from benchmarks._measuring.running import each
-from benchmarks.yardstick._stores import RAFTKV, Bug, system, with_bug
+from benchmarks.yardstick._stores import ETCD, RAFTKV, Bug, system, with_bug
 
 BUDGET_S: Final = 60
 """The CPU time for hunting one bug."""
 SHRINK_S: Final = 20
 """The CPU time for shrinking one finding."""
 ENDLESS: Final = ("--time-budget", "24h")
+_DIVERGENCE: Final = "agreement:divergence"
 
 
 def hunt_bugs(
@@ -28,15 +30,19 @@ def hunt_bugs(
     def hunted(task: tuple[int, Bug, Labrys]) -> Hunt:
         first, bug, rig = task
         flags = ["--system", system(bug.store), *bug.flags, *words, *plan.words]
-        with TemporaryDirectory(prefix="yardstick-") as folder:
-            hunt = rig.hunt(
-                flags, first, budget_s, Path(folder), is_endless=False, wants_cause=shrinks
-            )
-            run = next((run for run in hunt.runs if run.verdict == "invalid"), None)
-            if run is None or rig.test(with_bug(bug.store, run.spec(), None)).verdict == "invalid":
-                return hunt
-            shrunk = rig.shrink(run.path, SHRINK_S, Path(folder)) if shrinks else None
-        return hunt._replace(finding=run, shrunk=shrunk)
+        runs: list[Run] = []
+        with TemporaryDirectory(prefix="yardstick-") as name:
+            folder = Path(name)
+            begin = partial(rig.hunt, flags, runs_dir=folder, is_endless=False, wants_cause=shrinks)
+            for hunt in continued(begin, first, budget_s):
+                runs += hunt.runs
+                run = next((run for run in hunt.runs if run.verdict == "invalid"), None)
+                if run and _shows(rig, bug, run):
+                    shrunk = rig.shrink(run.path, SHRINK_S, folder) if shrinks else None
+                    return Hunt(runs, hunt.cpu_s, run, shrunk)
+                if run is None or bug.store != ETCD:
+                    break
+        return Hunt(runs, hunt.cpu_s)
 
     _warm_up(plan, [bug.store for bug in bugs])
     print(HEADING)
@@ -45,6 +51,13 @@ def hunt_bugs(
         result = Result(rig, first, hunt, bug.group, str(bug))
         print(result.row())
         yield result
+
+
+def _shows(rig: Labrys, bug: Bug, run: Run) -> bool:
+    """Whether a run fails because of this bug. Every release of etcd has others too."""
+    if bug.store == ETCD and _DIVERGENCE not in run.failures:
+        return False
+    return rig.test(with_bug(bug.store, run.spec(), None)).verdict != "invalid"
 
 
 def hunt_correct(plan: Plan, stores: Sequence[str], seeds: int) -> Iterator[Result]:
