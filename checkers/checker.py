@@ -67,6 +67,8 @@ class Evidence(msgspec.Struct, frozen=True):
     """Yields all operations, for a checker of the run that gets only the history's beginning."""
     statuses: Mapping[str, Sequence[Status]] = {}
     """By node: what `poll_raft_status` has returned, in order."""
+    slow_files: Sequence[tuple[int, int]] = ()
+    """The times in which a move slowed down the file operations of the nodes."""
 
 
 class Checker(Protocol):

@@ -47,6 +47,7 @@ class Stalls:
         nodes: Sequence[str],
         faults: Sequence[FaultEvent],
         roles: Sequence[Sequence[str]],
+        slow_files: Sequence[tuple[int, int]],
     ) -> None:
         self._timeline = timeline
         self._nodes = nodes
@@ -56,7 +57,9 @@ class Stalls:
             for node in nodes
             for start_ns, end_ns in Excuses(faults, node).aftermaths()
         )
-        self._hits = sorted([*_hits(nodes, faults), *aftermaths], key=lambda hit: hit.start_ns)
+        slowed = (_Hit(start_ns, end_ns, frozenset(nodes)) for start_ns, end_ns in slow_files)
+        hits = [*_hits(nodes, faults), *aftermaths, *slowed]
+        self._hits = sorted(hits, key=lambda hit: hit.start_ns)
 
     def during(self, wait: Wait) -> Iterator[Stall]:
         """Yield a stall for each majority that was healthy during a part of a wait."""

@@ -55,7 +55,12 @@ class LiveStalls:
         for operation in _paired(self._waiting):
             measure.see(operation, MAIN)
         result = measure.result()
-        return result.findings[0] if result.verdict is Verdict.INVALID else None
+        if result.verdict is not Verdict.INVALID:
+            return None
+        # A fault may excuse the first part of the wait, and so use up the margin.
+        length_ns = result.data["stall"]["seconds"] * 1e9
+        has_margin = length_ns >= (1 + _LOOKS_EVERY / 2) * self._promised_ns
+        return result.findings[0] if has_margin else None
 
 
 def _paired(events: Sequence[Op]) -> list[Operation]:

@@ -29,7 +29,7 @@ from labrys.control.nemesis.network import grudge
 from labrys.control.nemesis.timing.moves import conditions, moves
 from labrys.control.nemesis.timing.moves.conditions import LEADERSHIP, MEMBERSHIP
 from labrys.control.nemesis.timing.moves.drawn_moves import move_with
-from labrys.control.nemesis.timing.moves.marks import mark_of
+from labrys.control.nemesis.timing.moves.marks import FAST_FILES, mark_of
 from labrys.control.nemesis.timing.moves.moves import KILL, PARTITION, PAUSE, POWER, STEP, Move
 from labrys.control.nemesis.timing.rounds import EXTRA_ROUNDS
 from labrys.control.scenario.scenario import Scenario
@@ -242,6 +242,9 @@ class Player:
             self._held.lift()
             self._nodes.follow()
             nodes, ask = self._askable, partial(asking.until_written, move, self._askable)
+        if move.slow_files and not ask(first=first, patience_ns=patience_ns):
+            self._watcher.speed_up_files()  # They can make every election time out.
+            self._record(replace(FAST_FILES, time=self._world.now_ns))
         is_weakened = move.also is not None or self._is_hindered
         is_spare = self._spared.issuperset(self._minority) and not self._may_lack_votes
         can_lead = self._has_failed_over or not is_without_leader

@@ -107,6 +107,11 @@ class Watcher:
         """Let the current move no longer end early."""
         self._move = Move()
 
+    def speed_up_files(self) -> None:
+        """End the slow files of the current move."""
+        self.operation_ns = 0
+        self._nodes.follow()
+
     def _reset(self, move: Move, majority: Sequence[str], latency: Latency) -> None:
         self._move, self._majority, self._latency_ns = move, majority, latency.ns
         self._changed: set[str] = set()

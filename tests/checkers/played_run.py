@@ -51,7 +51,9 @@ class Played:
             self.faults.append(FaultEvent(stage=FaultStage.UNDONE, **undone))
         return self
 
-    def judged(self, checker):
+    def judged(self, checker, **more):
         kinds = tuple(dict.fromkeys(event.kind for event in self.faults))
         faults = sorted(self.faults, key=lambda event: event.time)
-        return checker.check(History(self.ops), Evidence(faults=faults, planned_faults=kinds))
+        return checker.check(
+            History(self.ops), Evidence(faults=faults, planned_faults=kinds, **more)
+        )

@@ -14,6 +14,7 @@ from labrys.control.judging.live_stalls import LiveStalls
 from labrys.control.judging.rules import expiry
 from labrys.control.judging.rules.lifetimes import may_expire, starts_expiry
 from labrys.control.nemesis.ledger import read_ledger
+from labrys.control.nemesis.timing.moves.marks import slow_times
 from labrys.control.run.deployment.deployment import Deployment
 from labrys.control.run.deployment.early_crashes import EarlyCrashes
 from labrys.control.run.steps.journal import Journal
@@ -45,10 +46,15 @@ class LiveChecks:
         self._ends_at_crash = not to_the_end
         self._stalls: LiveStalls | None = None
         self._has_seen_stall = False
+        self._marks: list[Op] = []
         if scenario.progress_within_s:
             self._stalls = LiveStalls(
                 judge.liveness_checker(scenario),
-                lambda: Evidence([*read_ledger(directory.ledger)], standstills=[*standstills]),
+                lambda: Evidence(
+                    [*read_ledger(directory.ledger)],
+                    standstills=[*standstills],
+                    slow_files=slow_times(self._marks),
+                ),
             )
         deployment.crashes.on_crash = self._end_at_crash
         self._onlooker = (
@@ -83,6 +89,8 @@ class LiveChecks:
         if (onlooker := self._onlooker) is None:
             return
         onlooker.see(op)
+        if op.process == NEMESIS and self._scenario.spec.moves is not None:
+            self._marks.append(op)
         if op.process == NEMESIS and isinstance(self._scenario.workload, PromiseWorkload):
             onlooker.look_now()  # Each episode has its own objects, so this costs little.
         has_restarts = self._deployment.supervisor.restarts

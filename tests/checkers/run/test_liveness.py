@@ -37,6 +37,12 @@ def test_a_stall_beside_a_healthy_majority_is_named_and_breaks_a_promise():
     assert finding.kind == "stall"
 
 
+@pytest.mark.parametrize(("until_s", "verdict"), [(2, Verdict.INVALID), (4, Verdict.VALID)])
+def test_a_stall_counts_only_after_the_slow_files_of_a_move(until_s, verdict):
+    checker = Liveness(NODES, Traffic(is_read), progress_within_s=10)
+    assert stalled().judged(checker, slow_files=[(0, until_s * SECOND)]).verdict is verdict
+
+
 def test_reads_that_work_hide_no_stall_of_the_writes():
     result = judged(stalled(reads_work=True), progress_within_s=10)
     assert result.verdict is Verdict.INVALID

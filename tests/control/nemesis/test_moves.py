@@ -7,15 +7,17 @@ import msgspec
 import pytest
 import yaml
 
+from labrys.checkers.history import FOREVER, HEAL, PHASE
 from labrys.control.errors import UsageError
 from labrys.control.nemesis.timing.moves import checks, moves
 from labrys.control.nemesis.timing.moves.drawn_moves import drawn_moves
-from labrys.control.nemesis.timing.moves.marks import mark_of, number_of
+from labrys.control.nemesis.timing.moves.marks import FAST_FILES, mark_of, number_of, slow_times
 from labrys.control.scenario.rerun import rerun_command
 from labrys.control.scenario.resolve import resolve
 from labrys.control.scenario.scenario import Scenario
 from labrys.control.scenario.spec_file import read_spec
 from labrys.control.spec.writing import to_yaml
+from labrys.workloads.generator import mark
 
 BASE = {"env": "sim", "nodes": 3, "seed": 1}
 
@@ -164,6 +166,13 @@ def test_a_number_of_moves_fits_into_a_command_and_other_specs_do_not_mention_th
 def test_mistakes_are_refused(fields, words):
     with pytest.raises(UsageError, match=words):
         resolve(BASE | fields)
+
+
+def test_slow_files_last_until_they_are_given_up_or_the_move_ends():
+    slow, fast = mark_of(1, moves.Move(slow_files=True)), mark_of(2, moves.Move())
+    marks = [fast, slow, mark("log", "text"), fast, slow, FAST_FILES, slow, mark(PHASE, HEAL), slow]
+    ops = [msgspec.structs.replace(op, time=time) for time, op in enumerate(marks)]
+    assert slow_times(ops) == [(1, 3), (4, 5), (6, 7), (8, FOREVER)]
 
 
 def test_the_history_marks_each_move_with_its_fields():

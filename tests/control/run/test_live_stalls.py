@@ -7,10 +7,12 @@ import pytest
 from tests.whole_runs import labrys
 
 from labrys.checkers.checker import Evidence
+from labrys.checkers.history import read_history
 from labrys.checkers.logs.checker import LogPatterns
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.cli.main import main
 from labrys.control.judging.live_stalls import LiveStalls
+from labrys.control.nemesis.timing.moves.marks import slow_times
 
 pytestmark = pytest.mark.integration(needs="simulator")
 
@@ -25,6 +27,10 @@ rate: 10
 progress_within: 6
 time_limit: 24
 fault_plan: [{{at_s: 1, hold_s: 20, kind: pause, options: {{targets: [PAUSED]}}}}]
+"""
+SLOW_MOVE = """
+progress_within: 6
+moves: [{pivot: follower, away: [pause], slow_files: true}]
 """
 
 
@@ -46,6 +52,18 @@ def test_the_faults_end_soon_after_the_promised_time(tmp_path, env):
     assert results["ended_at_violation"]
     assert 6 < results["checkers"]["liveness"]["data"]["stall"]["seconds"] < 12
     assert labrys("check", str(tmp_path / "runs/latest")).returncode == 1
+
+
+def test_a_move_gives_up_its_slow_files_and_only_the_rest_of_a_stall_counts(tmp_path):
+    words = command(tmp_path, "n1")
+    spec = SPEC[: SPEC.index("rate")] + SLOW_MOVE
+    (tmp_path / "test.yaml").write_text(spec)
+    done = labrys(*words)
+    results = results_in(tmp_path)
+    assert (done.returncode, results["errors"]) == (1, []), done.stdout
+    assert results["ended_at_violation"]
+    ((_, until_ns),) = slow_times(read_history(tmp_path / "runs/latest/history.jsonl").ops)
+    assert results["checkers"]["liveness"]["data"]["stall"]["from_s"] >= until_ns / 1e9
 
 
 def test_to_the_end_shows_the_whole_stall(tmp_path):
