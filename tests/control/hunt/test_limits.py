@@ -59,6 +59,7 @@ def test_option_of_a_subclass_does_not_reach_the_example_service(tmp_path):
 def test_subclass_with_other_options_gets_no_limit_of_its_base(tmp_path, base):
     module = f"labrys.control.systems.{base.rpartition('.')[0]}"
     text = f"class Own(labrys.control.systems.{base}):\n    option_defaults = {{'version': None}}\n"
+    text += "    def command(self, node): return ['own']\n"  # Consul's would download it.
     (tmp_path / "own.py").write_text(f"import {module}\n\n{text}")
     assert options_of(tmp_path / "own.py", nodes=3) == [{}] * 10
 

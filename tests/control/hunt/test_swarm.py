@@ -68,6 +68,7 @@ def disks_of(system: str, **given: object) -> list[tuple[bool | None, float | No
     return [(power.get("flush_set_up"), power.get("expire_s")) for power in powers]
 
 
+@pytest.mark.integration  # The hunt asks etcd which flags it has.
 def test_only_a_few_seeds_can_lose_old_data_and_the_files_of_the_set_up():
     assert disks_of(mydb.__file__) == ([(None, 30)] * 4 + [(False, None)]) * 2
     assert set(disks_of(mydb.__file__, flush_set_up=True, expire_s=5)) == {(True, 5)}
