@@ -4,7 +4,7 @@ In the simulator nothing but the seed decides, so a run replays exactly.
 """
 
 import random
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any, Final, NamedTuple
 
@@ -65,14 +65,17 @@ class Player:
         is_stopped: Callable[[], bool],
         is_supervised: Callable[[str], bool],
         ask_status: Callable[[Collection[str]], None],
+        in_need_of_restart: Callable[[Mapping[str, int]], Collection[str]],
     ) -> None:
         """`started_ns` is when the nodes were started. A cluster that has to serve is given up
         after `dead_after_s` without a write. The exit of a node ends the moves, unless it
-        `is_supervised`. `ask_status` records the Raft status of some nodes."""
+        `is_supervised`. `ask_status` records the Raft status of some nodes. `in_need_of_restart`
+        names those that disk errors excuse, given the time of each node's last write."""
         assert isinstance(scenario.timing, Moves)
         self._scenario, self._record = scenario, wiring.record
         self._is_stopped, self._is_supervised = is_stopped, is_supervised
         self._nodes, self._system, self._ask_status = nodes, system, ask_status
+        self._in_need_of_restart = in_need_of_restart
         self._world = world = nodes.world
         self._members = scenario.timing.members
         self._faults = Injector(world, nemesis, wiring.record)
@@ -258,7 +261,8 @@ class Player:
             self._has_been_stuck |= not is_weakened
             if has_to_serve:  # Liveness reports this stall; the next one need not last as long.
                 self._spared.clear()
-            return self._reunite(had_to_serve=has_to_serve)
+            reunite = partial(self._reunite, had_to_serve=has_to_serve)
+            return reunite() or (self._restart_after_disk_errors(move) and reunite())
         if load.writes:
             self._holders = self._majority
             self._last_leader = self._leader
@@ -323,6 +327,17 @@ class Player:
         if is_serving:  # A damaged node can be replaced only now that there is a leader again.
             self._undo_all()
         return is_serving and not (had_to_serve and self._has_unhealthy_node())
+
+    def _restart_after_disk_errors(self, move: Move) -> bool:
+        """Restart the nodes that may rightly have stopped serving; return whether there are any."""
+        if KILL not in self._faults.packages:
+            return False
+        with self._world.outside():
+            excused = self._in_need_of_restart(self._load.last_write_ns)
+        stopped = [node for node in self._members if node in excused]
+        for node in stopped:
+            self._crash(node, KILL, move.draw)
+        return bool(stopped)
 
     def _has_unhealthy_node(self) -> bool:
         """Whether a node stays unhealthy without any fault. Further moves could hide that."""

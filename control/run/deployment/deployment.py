@@ -5,7 +5,7 @@ operations and injects the faults in between.
 """
 
 import time
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, cast
@@ -34,7 +34,7 @@ from labrys.control.run.diagnostics.resource_watch import ResourceWatch
 from labrys.control.run.diagnostics.tested import learn_secrets_of, record_tested
 from labrys.control.run.diagnostics.transcriber import Transcriber
 from labrys.control.run.final.patience import Patience
-from labrys.control.run.final.recovery import Recovery
+from labrys.control.run.final.recovery import Recovery, survivors_of_disk_errors
 from labrys.control.run.heal.leftovers import remove_leftovers
 from labrys.control.run.logs.arrival_watch import ArrivalWatch
 from labrys.control.run.logs.crash_watch import CrashWatch
@@ -302,6 +302,11 @@ class Deployment:
         """Begin a recovery. Call it when the faults have just been undone."""
         faults = read_ledger(self._directory.ledger)
         return Recovery(self.stage, self.supervisor, self.patience, self._give_up, faults)
+
+    def in_need_of_restart(self, last_write_ns: Mapping[str, int]) -> list[str]:
+        """Return the nodes that may rightly not serve, since they have survived disk errors."""
+        faults = read_ledger(self._directory.ledger)
+        return [node for _, node in survivors_of_disk_errors(self.system, faults, last_write_ns)]
 
     def end_states(self, timeout_s: float) -> dict[str, dict[str, Any] | None]:
         """Return what each node holds once the cluster is at rest."""

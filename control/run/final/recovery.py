@@ -1,6 +1,6 @@
 """Waits for a cluster after the heal, and notes what is needed to judge one that stays down."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from typing import Final
 
@@ -33,6 +33,22 @@ def refusal_of(heal: Callable[[], object]) -> ExceptionGroup[Exception] | None:
             raise
         return errors
     return None
+
+
+def survivors_of_disk_errors(
+    system: ProcessSystem, faults: Sequence[FaultEvent], last_write_ns: Mapping[str, int]
+) -> Iterator[tuple[ProcessSystem, str]]:
+    """Yield the running processes that disk errors excuse until a restart, with their roles."""
+    latest_ns = max(last_write_ns.values(), default=-1)
+    hit = {node for event in faults if event.kind == "disk" for node in event.targets}
+    for part in parts_of(system):
+        is_serving = not last_write_ns.keys().isdisjoint(part.nodes)
+        for node in filter(hit.__contains__, part.nodes):
+            life = supervisor_of(part.env, part.process_name).life(node)
+            written_ns = last_write_ns.get(node, -1) if is_serving else latest_ns
+            is_excused = Excuses(faults, node).may_need_restart(written_ns, life.number)
+            if is_excused and life.age_ms is not None:
+                yield part, node
 
 
 class Recovery:
@@ -130,18 +146,11 @@ class Recovery:
 
     def restart_after_disk_errors(self, last_write_ns: Mapping[str, int]) -> list[str]:
         """Restart the processes that disk errors excuse until then, and return their nodes."""
-        restarted, latest_ns = [], max(last_write_ns.values(), default=-1)
-        hit = {node for event in self._faults if event.kind == "disk" for node in event.targets}
-        for part in parts_of(self._system):
-            is_serving = not last_write_ns.keys().isdisjoint(part.nodes)
-            for node in filter(hit.__contains__, part.nodes):
-                life = supervisor_of(part.env, part.process_name).life(node)
-                written_ns = last_write_ns.get(node, -1) if is_serving else latest_ns
-                is_excused = Excuses(self._faults, node).may_need_restart(written_ns, life.number)
-                if is_excused and life.age_ms is not None:
-                    part.stop(node)
-                    part.start(node)
-                    restarted.append(node)
+        restarted = []
+        for part, node in survivors_of_disk_errors(self._system, self._faults, last_write_ns):
+            part.stop(node)
+            part.start(node)
+            restarted.append(node)
         if restarted:
             self._patience.begin(Awaited.RECOVERY)
         return restarted

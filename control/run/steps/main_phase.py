@@ -136,6 +136,7 @@ class MainPhase:
                 is_stopped=lambda: self._stop.is_set() or bool(gates and gates.failure),
                 is_supervised=deployment.supervisor.is_watched,
                 ask_status=deployment.leaders.ask_now,
+                in_need_of_restart=deployment.in_need_of_restart,
             ).play(timing.moves, look_now)
         self.interpreter.context = played.context  # no process that has been retired may come back
         return [*played.nemesis_errors, *([gates.failure] if gates and gates.failure else [])]

@@ -24,6 +24,7 @@ from labrys.control.scenario.spec_file import read_spec
 
 pytestmark = pytest.mark.integration
 
+STOPPING = str(Path(__file__).with_name("stopping.py"))
 SLOW = {"kind": "disk", "options": {"modes": ["slow"], "slow_ms": [20]}}
 REMOVAL = {"kind": "membership", "target": "followers", "options": {"modes": ["remove"]}}
 
@@ -53,6 +54,22 @@ def test_a_condition_under_which_nobody_serves_is_lifted_and_does_not_return(tmp
     outcome = played(spec_of([failing] * 3), tmp_path)
     assert outcome.results.verdict == "valid"
     assert (len(moves_in(outcome.run)), len(planned(outcome, "disk"))) == (3, 1)
+
+
+@pytest.mark.parametrize(
+    ("flaw", "kills", "played_moves", "verdict"),
+    [("none", 2, 4, "valid"), ("for-good", 2, 2, "invalid"), ("later", 1, 4, "invalid")],
+)
+def test_a_node_that_stops_serving_after_disk_errors_is_restarted(
+    flaw, kills, played_moves, verdict, tmp_path
+):
+    failing = {"kind": "disk", "options": {"modes": ["error"], "operations": ["fsync"]}}
+    first = {"restart": "kill", "writes": 10, "read_last": True}
+    listed = [first, {"under": [failing]}, {"wait_s": 15}, {"writes": 30}]
+    fields = {"system": STOPPING, "system_options": {"flaw": flaw}, "nodes": 1}
+    outcome = played(spec_of(listed, **fields), tmp_path)
+    assert outcome.results.verdict == verdict
+    assert (len(planned(outcome, "kill")), len(moves_in(outcome.run))) == (kills, played_moves)
 
 
 @pytest.mark.parametrize("seed", range(1, 5))
