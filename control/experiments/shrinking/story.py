@@ -41,7 +41,7 @@ OPERATIONS_MAX: Final = 20
 """If there are more operations, those on other keys than the failing one are only counted."""
 _LOST_FILES_MAX: Final = 3
 """How many damaged files are described for one power failure."""
-_AT: Final = re.compile(r" at \d+\.\d+ s\b|, until \d+\.\d+ s\b")
+_AT: Final = re.compile(r"( starting)? at \d+\.\d+ s\b|, until \d+\.\d+ s\b")
 _PHASES: Final = {HEAL: "all faults are undone", FINAL: "the final checks begin"}
 
 

@@ -9,7 +9,7 @@ from labrys.checkers.run.facts.losses import FileLoss, PowerLoss
 from labrys.checkers.support.final_phases import REREADS
 from labrys.control.experiments.shrinking.leaders import Leaders, raftkv_roles
 from labrys.control.experiments.shrinking.size import counted_operations
-from labrys.control.experiments.shrinking.story import _faults, _lost_files, _of_interest
+from labrys.control.experiments.shrinking.story import _AT, _faults, _lost_files, _of_interest
 from labrys.control.experiments.sightings import Sighting
 from labrys.control.nemesis.registry import PACKAGES
 from labrys.control.store.files.roles import RoleChange
@@ -63,6 +63,11 @@ def test_a_power_failure_is_followed_by_the_files_that_it_damaged():
 def test_a_file_name_cannot_break_the_comment_that_holds_the_story():
     (line,) = _lost_files([PowerLoss(1, "n1", 1, (FileLoss("a\nseed: 7", "gone"),))])
     assert line.isprintable()
+
+
+def test_the_headline_of_a_stall_is_still_a_sentence_without_its_times():
+    headline = "nothing succeeded for 36.4 s starting at 10.9 s, after a kill of n2, until 11.7 s."
+    assert _AT.sub("", headline) == "nothing succeeded for 36.4 s, after a kill of n2."
 
 
 def test_the_size_counts_the_listed_operations_including_a_failed_final_check():
