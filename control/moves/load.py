@@ -94,8 +94,6 @@ class Load:
         """Whether a fault may be slowing the writes down, so that their latency does not count."""
         self.writer: str | None = None
         """The node that acknowledged the last write."""
-        self.last_write_ns: dict[str, int] = {}
-        """For each node, when the last write that it acknowledged began."""
         self._oks = 0
         self._is_answered: dict[str, bool] = {}
         """For each function that was called: whether any call has been answered."""
@@ -283,8 +281,6 @@ class Load:
         f = completion.f
         self._is_answered[f] = self._is_answered.get(f, False) or is_answer(completion)
         self._oks += completion.type is OpType.OK
-        if completion.type is OpType.OK and not self._is_read(flight.op):
-            self.last_write_ns[str(flight.op.node)] = flight.op.time
         if flight.move == self._move and worker not in self._outwaiting:
             self._count(flight, completion)
         self._outwaiting.discard(worker)

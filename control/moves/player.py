@@ -4,7 +4,7 @@ In the simulator nothing but the seed decides, so a run replays exactly.
 """
 
 import random
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import partial
 from typing import Any, Final, NamedTuple
 
@@ -65,12 +65,12 @@ class Player:
         is_stopped: Callable[[], bool],
         is_supervised: Callable[[str], bool],
         ask_status: Callable[[Collection[str]], None],
-        in_need_of_restart: Callable[[Mapping[str, int]], Collection[str]],
+        in_need_of_restart: Callable[[], Collection[str]],
     ) -> None:
         """`started_ns` is when the nodes were started. A cluster that has to serve is given up
         after `dead_after_s` without a write. The exit of a node ends the moves, unless it
         `is_supervised`. `ask_status` records the Raft status of some nodes. `in_need_of_restart`
-        names those that disk errors excuse, given the time of each node's last write."""
+        names those that disk errors excuse until then."""
         assert isinstance(scenario.timing, Moves)
         self._scenario, self._record = scenario, wiring.record
         self._is_stopped, self._is_supervised = is_stopped, is_supervised
@@ -332,8 +332,7 @@ class Player:
         """Restart the nodes that may rightly have stopped serving; return whether there are any."""
         if KILL not in self._faults.packages:
             return False
-        with self._world.outside():
-            excused = self._in_need_of_restart(self._load.last_write_ns)
+        excused = self._in_need_of_restart()
         stopped = [node for node in self._members if node in excused]
         for node in stopped:
             self._crash(node, KILL, move.draw)

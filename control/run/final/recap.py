@@ -65,6 +65,11 @@ class Recap:
         self._catch_up()
         return self._checkpoint
 
+    def last_write_ns(self) -> dict[str, int]:
+        """Return, for each node, when the last write that it acknowledged began."""
+        self._catch_up()
+        return {**self._after.last_write_ns}
+
     def after_heal(self) -> AfterHeal:
         """Return what the clients have learned. An operation that is open now never ends."""
         self._catch_up()

@@ -123,6 +123,11 @@ class MainPhase:
                 recording.flush()
             return recorded
 
+        def in_need_of_restart() -> list[str]:
+            last_write_ns = recording.recap.last_write_ns()  # Outside, clients may add to it.
+            with nodes.world.outside():
+                return deployment.in_need_of_restart(last_write_ns)
+
         record = record_at_once if deployment.stage.is_real else recording.record
         with deployment.moved_nodes() as nodes:
             played = Player(
@@ -136,7 +141,7 @@ class MainPhase:
                 is_stopped=lambda: self._stop.is_set() or bool(gates and gates.failure),
                 is_supervised=deployment.supervisor.is_watched,
                 ask_status=deployment.leaders.ask_now,
-                in_need_of_restart=deployment.in_need_of_restart,
+                in_need_of_restart=in_need_of_restart,
             ).play(timing.moves, look_now)
         self.interpreter.context = played.context  # no process that has been retired may come back
         return [*played.nemesis_errors, *([gates.failure] if gates and gates.failure else [])]
