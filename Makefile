@@ -1,4 +1,4 @@
-# `make demo` runs the main job. `make check`, `make test`, `make integration` and `make nightly` run
+# `make demo` runs the main job. `make test`, `make gate`, `make integration` and `make nightly` run
 # the tiers of tests; see tests/README.md. `make docs` builds the manual as a website.
 
 PYTHON ?= python3
@@ -6,6 +6,10 @@ VENV   := .venv
 BIN    := $(VENV)/bin
 ENV    ?= auto-demo
 SEED   ?=
+
+# The workflows in .github list these shards too.
+INTEGRATION_SHARDS := 6
+NIGHTLY_SHARDS     := 16
 
 CORES  := $(shell nproc)
 KERNEL := control/sim/native/kernel
@@ -27,6 +31,14 @@ PYTEST  = $(BIN)/python -m pytest --numprocesses $(WORKERS) --maxprocesses 24 --
 # Runs the tests with these arguments. Their files are removed if all pass.
 tests   = files=$$(mktemp -d) && $(PYTEST) --basetemp=$$files $(1) && \
 	{ chmod -R u+rwX $$files; rm -rf $$files || true; }
+# Runs the shards of this tier, of which there are $(1), or only those in SHARD. Recording would move
+# cases between the shards, so it runs the tier in one piece.
+shards  = $(if $(RECORD),$(if $(SHARD),$(error RECORD runs a whole tier; leave out SHARD))) \
+	failed=; for shard in $(or $(SHARD),$(if $(RECORD),1,$(shell seq $(1))) $(2)); do \
+		echo "make: shard $$shard of $@; to run it alone: make $@ SHARD=$$shard"; \
+		$(MAKE) --no-print-directory $@-$$shard PART=$$shard/$(if $(RECORD),1,$(1)) || failed="$$failed $$shard"; \
+	done; \
+	[ -z "$$failed" ] || { echo "make: to repeat what failed: make $@ SHARD='$${failed\# }'" >&2; exit 1; }
 # Makes these targets side by side.
 together = $(MAKE) --assume-old $(VENV)/stamp --jobs $(CORES) --output-sync --no-print-directory $(1)
 
@@ -41,8 +53,8 @@ ANEW := --clear
 endif
 endif
 
-.PHONY: demo check test integration collected lint lint-kernel types layers quick nightly lowest guest \
-	docs tools chromium sshd compose actionlint base-image clean
+.PHONY: demo check test gate integration nightly nightly-examples nightly-lowest lowest guest lint \
+	lint-kernel types layers docs tools chromium sshd compose actionlint base-image clean
 
 # `test-stamp` stands for the test dependencies, and `stamp` for the development tools too. They are
 # remade whenever the dependencies or the extension change; an interrupted installation leaves no stamp.
@@ -68,26 +80,36 @@ demo: $(VENV)/test-stamp
 		--time-limit 30 $(if $(SEED),--seed $(SEED))
 
 check: $(VENV)/stamp
-	+$(call together,quick types lint layers)
+	+$(call together,test types lint layers)
 
 # These tests hardly wait, so one worker per core is enough. What labrys compiles stays in $(VENV).
-test quick: WORKERS = $(CORES)
+test: WORKERS = $(CORES)
 test: export XDG_CACHE_HOME = $(abspath $(VENV))/cache
 test: $(VENV)/test-stamp
 	$(call tests,--tier test)
 
-integration: $(VENV)/stamp
-	+$(call together,types collected docs lint layers)
-	$(call tests,--tier integration)
+gate: $(VENV)/collected
+	$(call tests,--tier gate)
 
-# The second step repeats the property tests of the other tiers with new examples. Most cases run a
-# whole cluster, so further workers would only starve its nodes.
-nightly: WORKERS = $(shell expr $(CORES) + 1)
-nightly: $(VENV)/stamp
-	+$(call together,collected)
-	$(call tests,--tier nightly --hypothesis-profile nightly --timeout 900)
+integration: $(VENV)/collected
+	+@$(call shards,$(INTEGRATION_SHARDS))
+
+integration-%:
+	$(call tests,--tier integration --shard $(PART))
+
+nightly: $(VENV)/collected
+	+@$(call shards,$(NIGHTLY_SHARDS),examples lowest)
+
+# Most cases run a whole cluster, so further workers would only starve its nodes.
+nightly-%: WORKERS = $(shell expr $(CORES) + 1)
+nightly-%:
+	$(call tests,--tier nightly --shard $(PART) --hypothesis-profile nightly --timeout 900)
+
+# Repeats the property tests of the other tiers with new examples.
+nightly-examples:
 	$(call tests,--tier test --tier integration -m hypothesis --hypothesis-profile nightly)
-	+$(call together,lowest)
+
+nightly-lowest: lowest
 
 # Runs tests in a separate environment with the lowest version of each dependency that pyproject.toml
 # allows and that has a wheel for this Python. The test client of an old Starlette needs httpx.
@@ -118,13 +140,10 @@ guest: base-image
 docs: $(VENV)/stamp
 	NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build --strict
 
-# The tests of `make check`.
-quick: $(VENV)/stamp
-	$(call tests,--tier check)
-
-# Compiles the tests once; otherwise each process of pytest would. They tell of errors.
-collected: $(VENV)/stamp
+# Compiles the tests once; otherwise each of pytest's workers would. The workers report any errors.
+$(VENV)/collected: $(VENV)/stamp
 	$(BIN)/python -m pytest --collect-only --quiet >/dev/null || true
+	touch $@
 
 lint: $(VENV)/stamp lint-kernel
 	$(BIN)/ruff format --check .

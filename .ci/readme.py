@@ -2,11 +2,13 @@
 
 The commands run in empty folders with a new home directory, which are removed afterwards. `URL`
 stands for the last commit of this checkout, so `pipx install` builds and installs its wheel. Tests
-get a fixed seed, because a few random seeds are rightly inconclusive. A user who cannot reach
-Docker gets `--env netns` instead, as the README advises, and the table shows that command.
+get a fixed seed, because a few random seeds are rightly inconclusive. With `--user`, the command
+that needs Docker runs in the group `docker`. A user who still cannot reach Docker gets
+`--env netns` instead, as the README advises, and the table shows that command.
 """
 
 import argparse
+import grp
 import os
 import pwd
 import re
@@ -50,9 +52,7 @@ class Shell:
 
     def __init__(self, home: Path, user: pwd.struct_passwd, python: Path) -> None:
         self._home, self._folder = home, home
-        is_other = user.pw_uid != os.getuid()
-        ids = {"user": user.pw_uid, "group": user.pw_gid, "extra_groups": []}
-        self._ids = ids if is_other else {}
+        self._user = user
         self._environ = {
             **{name: text for name, text in os.environ.items() if not _NOT_INHERITED.match(name)},
             "HOME": str(home),
@@ -66,6 +66,9 @@ class Shell:
 
     def run(self, command: str) -> tuple[int, str]:
         """Return the exit code and the output of a command."""
+        names = {"docker"}.intersection(command.split())
+        groups = [group.gr_gid for group in grp.getgrall() if group.gr_name in names]
+        ids = {"user": self._user.pw_uid, "group": self._user.pw_gid, "extra_groups": groups}
         done = subprocess.run(
             ["bash", "-c", f"trap 'pwd > ~/.folder' EXIT; {command}"],
             cwd=self._folder,
@@ -75,7 +78,7 @@ class Shell:
             stderr=subprocess.STDOUT,
             text=True,
             timeout=_TIMEOUT_S,
-            **self._ids,
+            **({} if self._user.pw_uid == os.getuid() else ids),
         )
         self._folder = Path((self._home / ".folder").read_text().rstrip("\n"))
         return done.returncode, done.stdout

@@ -4,12 +4,13 @@ import gc
 import signal
 from collections import Counter
 from collections.abc import Callable, Generator, Iterator
+from functools import cache
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 from hypothesis import HealthCheck, settings
-from tests import needs, tiers
+from tests import costs, needs, tiers
 from tests.any_size import judge_twice
 from tests.containers import compose_command
 from tests.containers.sharing import SharedEngine
@@ -54,6 +55,7 @@ _guard = ProcessGuard()
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Add the options of the tiers, `--regenerate-transcripts`, `--schedules` and `--histories`."""
     tiers.add_options(parser)
+    costs.add_options(parser)
     parser.addoption(
         "--regenerate-transcripts",
         action="store_true",
@@ -82,7 +84,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     """Select and order the tests by cost, watch for processes, and let workers share Docker."""
-    config.pluginmanager.register(tiers.Tiers(config, _TESTS / "durations.json"))
+    config.pluginmanager.register(tiers.Tiers(config, _TESTS))
+    config.pluginmanager.register(costs.Recorder(config, _TESTS / "durations.json"))
     config.pluginmanager.register(_guard)
     of_all_workers = Path(config.option.basetemp).parent if hasattr(config, "workerinput") else None
     config.pluginmanager.register(SharedEngine(of_all_workers))
@@ -105,11 +108,17 @@ def pytest_collection() -> Generator[None, object, object]:
 
 def pytest_itemcollected(item: pytest.Item) -> None:
     """Mark the tests of whole folders."""
-    is_twice = item.config.getoption("--any-size") or not _OF_RULES.isdisjoint(item.path.parents)
+    folders = _folders_of(item.path)
+    is_twice = item.config.getoption("--any-size") or not _OF_RULES.isdisjoint(folders)
     if is_twice and "any_size" not in item.fixturenames:
         item.fixturenames.append("any_size")
-    for folder in _INTEGRATION_FOLDERS.keys() & item.path.parents:
+    for folder in _INTEGRATION_FOLDERS.keys() & folders:
         item.add_marker(pytest.mark.integration(needs=_INTEGRATION_FOLDERS[folder]))
+
+
+@cache
+def _folders_of(file: Path) -> set[Path]:
+    return set(file.parents)
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:

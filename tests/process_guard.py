@@ -12,7 +12,6 @@ from contextlib import contextmanager
 from typing import Any
 
 import pytest
-from tests import tiers
 
 _EVENTS = {"subprocess.Popen", "os.fork", "os.forkpty", "os.posix_spawn", "os.system"}
 _CACHED = {
@@ -71,8 +70,7 @@ class ProcessGuard:
 
     @contextmanager
     def _watching(self, item: pytest.Function) -> Iterator[None]:
-        is_marked = item.get_closest_marker("integration") is not None
-        is_forbidden = not is_marked and item.stash.get(tiers.TIER, None) != "nightly"
+        is_forbidden = not any(map(item.get_closest_marker, ("integration", "nightly")))
         self._is_forbidden, self._started = is_forbidden, []
         for module, name in _CACHED.items() if is_forbidden else ():
             getattr(getattr(sys.modules.get(module), name, None), "cache_clear", lambda: None)()

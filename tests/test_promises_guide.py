@@ -34,7 +34,6 @@ def without_numbers(text: str) -> str:
     return re.sub(r"\[[\d, ]*\]|\d[\d.]*\d|\d", "#", re.sub(r"\s+", " ", text).strip())
 
 
-@pytest.mark.smoke
 @pytest.mark.integration(needs="simulator")
 @pytest.mark.parametrize(
     "is_whole", [pytest.param(False, id="quick"), pytest.param(True, marks=pytest.mark.nightly)]

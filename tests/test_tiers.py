@@ -1,4 +1,4 @@
-"""The tiers lose no case, and follow from the costs that a run records."""
+"""The tiers and their shards lose no case, and follow from the costs that a run records."""
 
 import json
 import re
@@ -9,20 +9,24 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from tests import tiers
-from tests.tiers import QUICK_S, Case, Cost, tiers_of
+from tests import costs
+from tests.costs import Case, Cost
+from tests.tiers import PIECE_S, Entry, shards_of, tier_of
 
 CASES = st.builds(Case, st.sampled_from("ab"), st.from_regex(r"[fg]\[\d\]", fullmatch=True))
-MARKS = st.sets(st.sampled_from(["nightly", "integration", "smoke"]))
-COSTS = st.builds(Cost, st.floats(0.05, 2), st.floats(0, 20))
+COSTS = st.builds(Cost, st.floats(0.05, 2), st.floats(0, 100))
+ENTRIES = st.builds(Entry, st.just("integration"), st.sampled_from("xyz"), COSTS)
 
 _CONFTEST = """
-from tests import tiers
+from tests import costs, tiers
 
-pytest_addoption = lambda parser: tiers.add_options(parser)
+def pytest_addoption(parser):
+    tiers.add_options(parser)
+    costs.add_options(parser)
 
 def pytest_configure(config):
-    config.pluginmanager.register(tiers.Tiers(config, config.rootpath / "durations.json"))
+    config.pluginmanager.register(tiers.Tiers(config, config.rootpath))
+    config.pluginmanager.register(costs.Recorder(config, config.rootpath / "durations.json"))
 
 def pytest_timeout_set_timer(item, settings):
     print(f"{item.name} may take {settings.timeout:g} s")
@@ -43,7 +47,9 @@ def test_sizes(size): pass
 def test_new(): pass
 
 @pytest.mark.integration
-def test_process(): pass
+@pytest.mark.xdist_group("apart")
+@pytest.mark.parametrize("kind", ["listed", "other"])
+def test_process(kind): pass
 
 @pytest.mark.smoke
 @pytest.mark.integration
@@ -56,30 +62,48 @@ def test_long(): pass
 def test_shares(shared, user): pass
 """
 _RECORD = {"test_sizes[1]": [0.3, 1], "test_sizes[2]": [9, 9], "test_gone": [1, 1]}
+_GATE = "# A comment\n\ntest_it.py::test_process[listed]\ntest_it.py::test_long\n"
 
 
-@given(st.dictionaries(CASES, MARKS), st.dictionaries(CASES, COSTS))
-def test_every_case_runs_by_day_unless_it_is_marked_nightly(marks, costs):
-    chosen = tiers_of(marks, costs)
-    assert chosen.keys() == marks.keys()
-    by_day = [case for case in marks if "nightly" not in marks[case]]
-    assert [case for case in marks if chosen[case] != "nightly"] == by_day
-    for case in by_day:
-        is_marked = bool(marks[case] & {"integration", "smoke"})
-        assert (chosen[case] == "check") is (case not in costs and not is_marked)
-        if "smoke" in marks[case]:
-            assert chosen[case] == "test"
-        elif "integration" in marks[case] or costs.get(case, Cost()).cpu_s >= QUICK_S:
-            assert chosen[case] == "integration"
-        else:
-            assert chosen[case] != "integration"
+@pytest.mark.parametrize(
+    ("marks", "cost", "unlisted", "listed"),
+    [
+        (set(), None, "test", "test"),
+        (set(), Cost(0.1, 0.1), "gate", "gate"),
+        (set(), Cost(1, 1), "integration", "gate"),
+        ({"integration"}, None, "integration", "gate"),
+        ({"integration"}, Cost(0.1, 0.1), "integration", "gate"),
+        ({"integration", "smoke"}, Cost(9, 9), "test", "test"),
+        ({"nightly", "smoke"}, None, "nightly", "nightly"),
+    ],
+)
+def test_the_tier_of_a_case(marks, cost, unlisted, listed):
+    assert [tier_of(marks, cost, is_listed) for is_listed in (False, True)] == [unlisted, listed]
+
+
+@given(st.dictionaries(CASES, ENTRIES), st.integers(1, 5))
+def test_the_shards_have_each_case_once_whatever_the_order(entries, count):
+    shards = shards_of(entries, count)
+    assert len(shards) == count
+    assert sorted(case for shard in shards for case in shard) == sorted(entries)
+    assert shards == shards_of(dict(reversed(entries.items())), count)
+
+
+def test_only_a_long_group_is_divided_among_the_shards():
+    def sizes(wall_s):
+        entry = Entry("integration", "one group", Cost(1, wall_s))
+        entries = {Case("file", str(number)): entry for number in range(30)}
+        return sorted(map(len, shards_of(entries, 3)))
+
+    assert sizes(PIECE_S / 100) == [0, 0, 30]
+    assert sizes(PIECE_S) == [10, 10, 10]
 
 
 def test_noise_does_not_change_the_record():
     a, b, c, d = (Case("file", name) for name in "abcd")
     recorded = dict.fromkeys([a, b, c, d], Cost(1, 2))
     measured = {a: Cost(1.2, 1.7), b: Cost(2.345, 2), c: Cost(0.001, 0.001)}
-    assert tiers.merged(recorded, measured) == {a: Cost(1, 2), b: Cost(2.3, 2), d: Cost(1, 2)}
+    assert costs.merged(recorded, measured) == {a: Cost(1, 2), b: Cost(2.3, 2), d: Cost(1, 2)}
 
 
 @pytest.mark.integration
@@ -88,11 +112,14 @@ def test_the_tiers_together_run_every_case_once(tmp_path):
         lines = run_pytest(tmp_path, "--collect-only", "-k", "not shares", *words).splitlines()
         return sorted(line.partition("::test_")[2] for line in lines if "::" in line)
 
-    assert names("--tier", "check") == ["new", "sizes[3]"]
     assert names("--tier", "test") == ["new", "sizes[3]", "smoke"]
-    assert names("--tier", "integration") == ["process", "sizes[1]"]
-    by_day = ["new", "process", "sizes[1]", "sizes[3]", "smoke"]
+    assert names("--tier", "gate") == ["process[listed]"]
+    integration = ["process[listed]", "process[other]", "sizes[1]"]
+    assert names("--tier", "integration") == integration
+    by_day = sorted(["new", "sizes[3]", "smoke", *integration])
     assert names("--tier", "test", "--tier", "integration") == by_day
+    first, second = (names("--tier", "integration", "--shard", part) for part in ("1/2", "2/2"))
+    assert (first, second) == (["sizes[1]"], ["process[listed]", "process[other]"])
     assert names("--tier", "nightly") == ["long", "sizes[2]"]
     assert names() == by_day
     assert names("test_it.py::test_long") == ["long"]
@@ -103,7 +130,7 @@ def test_workers_record_what_they_ran_and_forget_what_is_gone(tmp_path):
     workers = ("-p", "xdist", "-n", "1", "--dist", "loadgroup")
     said = run_pytest(tmp_path, *workers, "--record-durations", "-k", "shares")
     assert "cost by folder" in said
-    names = {case.name for case in tiers.read(tmp_path / "durations.json")}
+    names = {case.name for case in costs.read(tmp_path / "durations.json")}
     assert names == {"test_sizes[1]", "test_sizes[2]", "test_shares[1]", "test_shares[2]"}
 
 
@@ -120,6 +147,7 @@ def run_pytest(folder, *words):
     (folder / "conftest.py").write_text(_CONFTEST)
     (folder / "test_it.py").write_text(_TESTS)
     (folder / "durations.json").write_text(json.dumps({"test_it.py": _RECORD}))
+    (folder / "gate.txt").write_text(_GATE)
     root = f"pythonpath={Path(__file__).parents[1]}"
     command = [sys.executable, "-m", "pytest", "--disable-plugin-autoload", "-q", "-o", root]
     command += ["-p", "timeout"]

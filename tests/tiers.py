@@ -1,138 +1,127 @@
-"""A pytest plugin that selects, orders and reports the tests by what they cost.
+"""A pytest plugin that selects and orders the cases of a tier, or of one shard of it.
 
-`durations.json` holds the CPU and wall seconds of every case that is not cheap. A case that is not
-in it, such as a new one, counts as cheap. The tiers follow from that file and from a few marks:
+The tiers follow from a few marks, from `gate.txt` and from the costs in `durations.json`:
 
 - `nightly` has the cases with that mark. `nightly_cases(PATTERN)` gives it to the cases whose ids
   match. No case moves there by its cost, because that would part a bug from its twin.
-- `test` has the cases marked `smoke`, and the quick cases that are not marked `integration`.
-- `integration` has all other cases.
-- `check` is the part of `test` that is cheap and not marked `integration`.
+- `test` has the cases marked `smoke`, and the cheap cases that are not marked `integration`.
+- `gate` has the cases that `gate.txt` lists, and the quick cases that are not marked `integration`.
+- `integration` has the gate and all other cases.
 
 The timeout of a slow case also follows from its recorded wall time.
 """
 
-import json
 import re
-import resource
-import time
-import zlib
-from collections import Counter, defaultdict
-from collections.abc import Generator, Iterable, Mapping
+from collections import defaultdict
+from collections.abc import Generator, Mapping, Set
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import pytest
 from pytest_timeout import get_env_settings
+from tests.costs import Case, Cost, case_of, names_tests, read
 
-CHEAP_S = 0.05
-"""A case that weighs less is cheap."""
 QUICK_S = 0.25
-"""A case that needs fewer CPU seconds is quick enough for `make test`."""
+"""A case that starts no process and needs fewer CPU seconds is in the gate without being listed."""
+UNRECORDED = Cost(0.01, 0.01)
+"""What a cheap case costs on average."""
+PIECE_S = 120
+"""Shards split a group into pieces of about this wall time, because a group has only one worker."""
 TIMEOUT_FACTOR = 4
 """A case may take this many times its recorded wall time, which varies with its neighbors' load."""
-TIERS = ("check", "test", "integration", "nightly")
-TIER = pytest.StashKey[str]()
-"""The first tier that runs an item."""
-_LONGEST_NAME = 150
-_TEARDOWN = "end of the file"
+INCLUDES = {
+    "test": {"test"},
+    "gate": {"gate"},
+    "integration": {"gate", "integration"},
+    "nightly": {"nightly"},
+    "all": {"test", "gate", "integration", "nightly"},
+}
+"""The tiers that each value of `--tier` runs."""
 
 
-class Cost(NamedTuple):
-    cpu_s: float = 0
-    """Including child processes, but not the work inside containers."""
-    wall_s: float = 0
-
-    @property
-    def weight(self) -> float:
-        """Waiting counts for little, because other tests run meanwhile."""
-        return self.cpu_s + self.wall_s / 10
-
-    def plus(self, other: "Cost", times: float = 1) -> "Cost":
-        return Cost(self.cpu_s + other.cpu_s * times, self.wall_s + other.wall_s * times)
+class Entry(NamedTuple):
+    tier: str
+    group: str
+    """The cases of a group run in one worker."""
+    cost: Cost
 
 
-class Case(NamedTuple):
-    file: str
-    name: str
-    """With its class and parameters."""
+ENTRIES = pytest.StashKey[dict[Case, Entry]]()
+"""All collected cases, including the deselected ones."""
 
 
-def tiers_of(marks: Mapping[Case, set[str]], costs: Mapping[Case, Cost]) -> dict[Case, str]:
-    """Return the first tier that runs each case, given the names of its marks."""
-    tiers: dict[Case, str] = {}
-    for case in marks:
-        if "nightly" in marks[case]:
-            tiers[case] = "nightly"
-        elif "smoke" in marks[case]:
-            tiers[case] = "test"
-        elif "integration" in marks[case] or costs.get(case, Cost()).cpu_s >= QUICK_S:
-            tiers[case] = "integration"
-        else:
-            tiers[case] = "test" if case in costs else "check"
-    return tiers
+def read_gate(path: Path) -> set[str]:
+    """Return the files, tests and cases that are listed for the gate."""
+    return {line for line in path.read_text().splitlines() if line and not line.startswith("#")}
 
 
-def read(path: Path) -> dict[Case, Cost]:
-    """Return the recorded costs."""
-    files = json.loads(path.read_text())
-    return {Case(file, name): Cost(*files[file][name]) for file in files for name in files[file]}
+def names_of(case: Case) -> set[str]:
+    """Return the lines that would put a case into the gate."""
+    return {case.file, f"{case.file}::{case.name.partition('[')[0]}", f"{case.file}::{case.name}"}
 
 
-def write(path: Path, costs: Mapping[Case, Cost]) -> None:
-    """Write one line per case, in a fixed order."""
-    files = defaultdict(list)
-    for case, cost in sorted(costs.items()):
-        files[case.file].append(f" {json.dumps(case.name)}: [{cost.cpu_s:g}, {cost.wall_s:g}]")
-    blocks = (f'"{file}": {{\n' + ",\n".join(lines) + "\n}" for file, lines in files.items())
-    path.write_text("{\n" + ",\n".join(blocks) + "\n}\n")
+def tier_of(marks: Set[str], cost: Cost | None, is_listed: bool) -> str:
+    """Return the tier of a case, given the names of its marks and its recorded cost."""
+    if "nightly" in marks:
+        return "nightly"
+    if "smoke" in marks or ("integration" not in marks and cost is None):
+        return "test"
+    if is_listed or ("integration" not in marks and cost.cpu_s < QUICK_S):
+        return "gate"
+    return "integration"
 
 
-def merged(recorded: Mapping[Case, Cost], measured: Mapping[Case, Cost]) -> dict[Case, Cost]:
-    """Update the record, but ignore differences of up to a third, which are noise."""
-    costs = dict(recorded)
-    for case, new in measured.items():
-        pairs = zip(costs.get(case, Cost()), new, strict=True)
-        if case in costs and all(abs(old - now) <= max(old / 3, 0.01) for old, now in pairs):
-            continue
-        if new.weight < CHEAP_S:
-            costs.pop(case, None)
-        else:
-            costs[case] = Cost(*(round(float(f"{seconds:.2g}"), 2) for seconds in new))
-    return costs
+def shards_of(entries: Mapping[Case, Entry], count: int) -> list[set[Case]]:
+    """Divide the cases into shards of about equal weight, whatever order they come in."""
+    pieces, wall_s = defaultdict(dict), defaultdict(float)
+    for case, (_, group, cost) in sorted(entries.items()):
+        wall_s[group] += cost.wall_s
+        pieces[group, wall_s[group] // PIECE_S][case] = cost.weight
+    shards, weights = [set() for _ in range(count)], [0.0] * count
+    for piece in sorted(pieces.values(), key=lambda piece: -sum(piece.values())):
+        lightest = weights.index(min(weights))
+        shards[lightest].update(piece)
+        weights[lightest] += sum(piece.values())
+    return shards
+
+
+def shard(text: str) -> tuple[int, int]:
+    """Parse the value of `--shard`."""
+    number, count = map(int, text.split("/"))
+    if not 1 <= number <= count:
+        raise ValueError(text)
+    return number, count
 
 
 def add_options(parser: pytest.Parser) -> None:
-    """Add `--tier` and `--record-durations`."""
+    """Add `--tier` and `--shard`."""
     parser.addoption(
         "--tier",
         action="append",
-        choices=(*TIERS, "all"),
+        choices=INCLUDES,
         help="run the cases of the make target with this name, or all cases; may be repeated "
         "(default: all but those marked nightly, unless you name a test or give -m)",
     )
     parser.addoption(
-        "--record-durations",
-        action="store_true",
-        help="merge the costs of the cases that pass into tests/durations.json",
+        "--shard",
+        type=shard,
+        default="1/1",
+        metavar="K/N",
+        help="divide the cases of the tiers into N shards of equal cost, and run shard K",
     )
 
 
 class Tiers:
-    """The plugin. Under xdist the workers measure, and the reports carry the costs back."""
+    """The plugin. It reads `durations.json` and `gate.txt` from `folder`."""
 
-    def __init__(self, config: pytest.Config, path: Path) -> None:
-        self._config, self._path = config, path
-        self._recorded = read(path)
-        self._names_tests = any("::" in argument for argument in config.args)
-        self._gone: set[Case] = set()
-        self._began = _now()
-        self._set_up: dict[str, Cost] = {}
-        self._reports: list[Any] = []
+    def __init__(self, config: pytest.Config, folder: Path) -> None:
+        self._config = config
+        self._recorded = read(folder / "durations.json")
+        self._gate = read_gate(folder / "gate.txt")
 
     @pytest.hookimpl(wrapper=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> Generator[None]:
-        """Group the tests, keep those of the tier, and begin with the longest groups."""
+        """Group the tests, keep those of the shard, and begin with the longest groups."""
         cases = {item: case_of(item) for item in items}  # before -k and -m leave some out
         for item in items:
             for mark in [*item.iter_markers("nightly_cases")]:
@@ -141,138 +130,32 @@ class Tiers:
             if item.get_closest_marker("xdist_group") is None:
                 item.add_marker(pytest.mark.xdist_group(cases[item].file))
         yield
-        marks = {case: {mark.name for mark in item.iter_markers()} for item, case in cases.items()}
-        if not self._names_tests:
-            files = {case.file for case in marks}
-            self._gone = {case for case in self._recorded if case.file in files} - marks.keys()
-        tiers = tiers_of(marks, self._recorded)
-        for item, case in cases.items():
-            item.stash[TIER] = tiers[case]
-            if case in self._recorded:
-                _extend_timeout(item, TIMEOUT_FACTOR * self._recorded[case].wall_s)
-        wanted = self._wanted(marks, tiers)
+        entries = {case: self._entry(item, case) for item, case in cases.items()}
+        self._config.stash[ENTRIES] = entries
+        wanted = self._wanted(entries)
         left_out = [item for item in items if cases[item] not in wanted]
         self._config.hook.pytest_deselected(items=left_out)
         items[:] = [item for item in items if cases[item] in wanted]
         wall_s: dict[str, float] = defaultdict(float)
         for item in items:
-            wall_s[_group(item)] += self._recorded.get(cases[item], Cost()).wall_s
-        items.sort(key=lambda item: -wall_s[_group(item)])
+            _, group, cost = entries[cases[item]]
+            wall_s[group] += cost.wall_s
+            _extend_timeout(item, TIMEOUT_FACTOR * cost.wall_s)
+        items.sort(key=lambda item: -wall_s[entries[cases[item]].group])
 
-    def _wanted(self, marks: Mapping[Case, set[str]], tiers: Mapping[Case, str]) -> set[Case]:
-        asked = self._config.getoption("--tier")
-        if asked is None and not self._names_tests and not self._config.getoption("markexpr"):
-            return {case for case in marks if "nightly" not in marks[case]}
-        if asked is None or "all" in asked:
-            return set(marks)
-        included = {*asked, "check"} if "test" in asked else asked
-        return {case for case, tier in tiers.items() if tier in included}
+    def _entry(self, item: pytest.Item, case: Case) -> Entry:
+        marks, cost = {mark.name for mark in item.iter_markers()}, self._recorded.get(case)
+        tier = tier_of(marks, cost, is_listed=not self._gate.isdisjoint(names_of(case)))
+        return Entry(tier, item.get_closest_marker("xdist_group").args[0], cost or UNRECORDED)
 
-    @pytest.hookimpl(wrapper=True, tryfirst=True)
-    def pytest_runtest_setup(self) -> Generator[None]:
-        self._began, self._set_up = _now(), {}
-        return (yield)
-
-    @pytest.hookimpl(wrapper=True)
-    def pytest_fixture_setup(self, fixturedef: pytest.FixtureDef[Any]) -> Generator[None, Any, Any]:
-        """Measure a shared fixture apart from the test that happens to need it first."""
-        if fixturedef.scope == "function":
-            return (yield)
-        began, before = _now(), _sum(self._set_up.values())
-        try:
-            return (yield)
-        finally:
-            nested = _sum(self._set_up.values()).plus(before, -1)
-            self._set_up[fixturedef.argname] = _now().plus(began, -1).plus(nested, -1)
-
-    @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_teardown(
-        self, item: pytest.Item, nextitem: pytest.Item | None
-    ) -> Generator[None]:
-        """Charge the end of shared fixtures to the whole file, not to its last test."""
-        began = _now()
-        try:
-            return (yield)
-        finally:
-            if nextitem is None:  # the fixtures of the session end too, and belong to no file
-                self._began = self._began.plus(_now().plus(began, -1))
-            elif nextitem.path != item.path:
-                self._set_up[_TEARDOWN] = _now().plus(began, -1)
-
-    @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_makereport(self, item: pytest.Function) -> Generator[None, Any, Any]:
-        report = yield
-        if report.when == "teardown":
-            report.measured = {
-                "case": tuple(case_of(item)),
-                "cost": tuple(_now().plus(self._began, -1).plus(_sum(self._set_up.values()), -1)),
-                "set up": {name: tuple(cost) for name, cost in self._set_up.items()},
-                "uses": [*{*item.fixturenames, *self._set_up, _TEARDOWN}],
-            }
-        return report
-
-    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        if not hasattr(self._config, "workerinput"):
-            self._reports.append(report)
-
-    @pytest.hookimpl(optionalhook=True)
-    def pytest_testnodedown(self, node: Any) -> None:
-        self._gone |= {Case(*case) for case in getattr(node, "workeroutput", {}).get("gone", ())}
-
-    def pytest_sessionfinish(self) -> None:
-        if hasattr(self._config, "workeroutput"):
-            self._config.workeroutput["gone"] = [tuple(case) for case in self._gone]
-        elif self._config.getoption("--record-durations"):
-            not_passed = {report.nodeid for report in self._reports if not report.passed}
-            measured = _costs(each for each in self._reports if each.nodeid not in not_passed)
-            kept = {
-                case: cost
-                for case, cost in read(self._path).items()
-                if case not in self._gone and (self._config.rootpath / case.file).exists()
-            }
-            write(self._path, merged(kept, measured))
-
-    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
-        """Print the cost of each folder."""
-        folders = defaultdict(list)
-        for case, cost in _costs(self._reports).items():
-            folders["/".join(Path(case.file).parent.parts[:3])].append(cost)
-        if not folders:
-            return
-        rows = sorted(folders.items(), key=lambda row: _sum(row[1]), reverse=True)
-        if len(rows) > 1:
-            rows.append(("total", [cost for costs in folders.values() for cost in costs]))
-        terminalreporter.section("cost by folder")
-        terminalreporter.line("  CPU s  wall s   cases")
-        for folder, costs in rows:
-            cpu_s, wall_s = _sum(costs)
-            terminalreporter.line(f"{cpu_s:7.1f} {wall_s:7.1f} {len(costs):7}  {folder}")
-
-
-def case_of(item: pytest.Item) -> Case:
-    """Return the key of an item in the record; xdist changes node ids, and some are very long."""
-    owner = getattr(item, "cls", None)
-    name = f"{owner.__name__}::{item.name}" if owner else item.name
-    if len(name) > _LONGEST_NAME and "[" in name[:_LONGEST_NAME]:
-        name = f"{name[:_LONGEST_NAME]}...{zlib.crc32(name.encode()):08x}]"
-    return Case(item.nodeid.partition("::")[0], name)
-
-
-def _costs(reports: Iterable[Any]) -> dict[Case, Cost]:
-    """Return what each case cost. The users of a shared fixture in a file split its cost evenly."""
-    entries = [report.measured for report in reports if hasattr(report, "measured")]
-    users = Counter((entry["case"][0], name) for entry in entries for name in entry["uses"])
-    fixtures: dict[tuple[str, str], Cost] = defaultdict(Cost)
-    for entry in entries:
-        for name, cost in entry["set up"].items():
-            fixtures[entry["case"][0], name] = fixtures[entry["case"][0], name].plus(Cost(*cost))
-    costs = {}
-    for entry in entries:
-        case, cost = Case(*entry["case"]), Cost(*entry["cost"])
-        for name in entry["uses"]:
-            cost = cost.plus(fixtures[case.file, name], 1 / users[case.file, name])
-        costs[case] = cost
-    return costs
+    def _wanted(self, entries: Mapping[Case, Entry]) -> set[Case]:
+        is_explicit = names_tests(self._config) or self._config.getoption("markexpr")
+        default = ["all"] if is_explicit else ["test", "integration"]
+        asked = self._config.getoption("--tier") or default
+        tiers = {tier for name in asked for tier in INCLUDES[name]}
+        number, count = self._config.getoption("--shard")
+        chosen = {case: entry for case, entry in entries.items() if entry.tier in tiers}
+        return shards_of(chosen, count)[number - 1]
 
 
 def _extend_timeout(item: pytest.Item, seconds: float) -> None:
@@ -281,18 +164,3 @@ def _extend_timeout(item: pytest.Item, seconds: float) -> None:
     limit_s = mark.args[0] if mark else get_env_settings(item.config).timeout
     if limit_s and limit_s < seconds:
         item.add_marker(pytest.mark.timeout(seconds), append=False)
-
-
-def _group(item: pytest.Item) -> str:
-    mark = item.get_closest_marker("xdist_group")
-    assert mark is not None, "every test is in one"
-    return str(mark.args[0] if mark.args else mark.kwargs["name"])
-
-
-def _now() -> Cost:
-    children = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return Cost(time.process_time() + children.ru_utime + children.ru_stime, time.monotonic())
-
-
-def _sum(costs: Iterable[Cost]) -> Cost:
-    return Cost(*map(sum, zip(Cost(), *costs, strict=True)))

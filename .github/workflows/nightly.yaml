@@ -103,9 +103,15 @@ jobs:
           path: runs.tar.gz
 
   tests:
-    name: make nightly
+    name: make nightly, shard ${{ matrix.shard }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 240
+    timeout-minutes: 40
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, examples, lowest]
+    env:
+      SHARD: ${{ matrix.shard }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -116,7 +122,7 @@ jobs:
           sudo apt-get install --yes python3-venv make iptables iproute2 gcc libc6-dev busybox
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: make tools
-      - run: make nightly
+      - run: make nightly SHARD="$SHARD"
 
   guest:
     name: make guest
@@ -133,10 +139,15 @@ jobs:
       - run: sudo make guest
 
   restricted:
-    name: make test and make integration without user namespaces
+    name: make test and make integration without user namespaces, shard ${{ matrix.shard }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4, 5, 6]
     env:
+      SHARD: ${{ matrix.shard }}
       LABRYS_TESTS_WITHOUT: netns,simulator,native,simulated-containers
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
@@ -147,9 +158,10 @@ jobs:
           sudo apt-get update
           sudo apt-get install --yes python3-venv make iptables iproute2 gcc libc6-dev
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=1
-      - run: make test
+      - if: matrix.shard == 1
+        run: make test
       - run: make tools
-      - run: make integration
+      - run: make integration SHARD="$SHARD"
 
   hunt:
     name: hunts on the simulation

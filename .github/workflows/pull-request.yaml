@@ -13,10 +13,31 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  test:
-    name: make test and make integration
+  check:
+    name: make check and the manual
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - name: Prerequisites of the README
+        run: |
+          sudo apt-get update
+          sudo apt-get install --yes python3-venv make gcc libc6-dev
+          sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: make check docs
+
+  integration:
+    name: make integration, shard ${{ matrix.shard }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4, 5, 6]
+    env:
+      SHARD: ${{ matrix.shard }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -26,9 +47,8 @@ jobs:
           sudo apt-get update
           sudo apt-get install --yes python3-venv make iptables iproute2 gcc libc6-dev
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - run: make test
       - run: make tools
-      - run: make integration
+      - run: make integration SHARD="$SHARD"
 
   readme:
     name: commands of the README and make test, Python ${{ matrix.python }}
@@ -55,7 +75,7 @@ jobs:
       - run: python3 .ci/readme.py
 
   oldest:
-    name: make quick, the oldest packages that pyproject.toml allows
+    name: make test, the oldest packages that pyproject.toml allows
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
@@ -67,8 +87,9 @@ jobs:
       - run: >-
           pipx run uv pip install --python .venv/bin/python --resolution lowest-direct
           --editable '.[dev]' 'httpx>=0.27'
-      - run: touch .venv/stamp
-      - run: make quick
+      - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: touch .venv/test-stamp
+      - run: make test
 
   suite:
     name: short suite, simulated

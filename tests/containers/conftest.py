@@ -14,8 +14,9 @@ MakeEnvironment = Callable[..., DockerEnvironment]
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Give every test here enough time to build a base image first."""
+    here = Path(__file__).parent
     for item in items:
-        if Path(__file__).parent in item.path.parents:
+        if item.path.parent == here:
             item.add_marker(pytest.mark.timeout(1800))
 
 

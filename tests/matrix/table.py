@@ -97,7 +97,7 @@ SAMPLE = {
     ("unreadable key", "sim", "test"),
     ("own checker", "sim", "test"),
 }
-"""The cells of `make test` and `make integration`."""
+"""The cells of `make integration`."""
 
 
 def refusal(row, place, start):

@@ -59,7 +59,6 @@ KILLS = 2
 def marks_of(place, start):
     marks = [*table.marks_of(place), *table.marks_of("native" if place == "sim" else place)]
     marks += [] if (place, start) in BY_DAY else [pytest.mark.nightly]
-    marks += [pytest.mark.smoke] if (place, start) == ("sim", "test") else []
     is_in_containers = place in ("docker", "compose", "ssh")
     return marks + [pytest.mark.xdist_group("heal")] * is_in_containers
 

@@ -10,13 +10,8 @@ from tests.matrix import starts, table
 from tests.matrix.table import CELLS, PARTITION, REFUSED, ROWS, SAMPLE
 
 
-def marks_of(cell):
-    is_smoke = cell in SAMPLE and cell[1] in ("sim", "native")
-    return [*table.marks_of(cell[1]), *([pytest.mark.smoke] if is_smoke else [])]
-
-
 def cases(cells):
-    params = [pytest.param(*cell, marks=marks_of(cell)) for cell in cells]
+    params = [pytest.param(*cell, marks=table.marks_of(cell[1])) for cell in cells]
     return pytest.mark.parametrize(("row", "place", "start"), params)
 
 
