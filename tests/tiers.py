@@ -140,7 +140,8 @@ class Tiers:
         for item in items:
             _, group, cost = entries[cases[item]]
             wall_s[group] += cost.wall_s
-            _extend_timeout(item, TIMEOUT_FACTOR * cost.wall_s)
+            if cost is not UNRECORDED:
+                _extend_timeout(item, TIMEOUT_FACTOR * cost.wall_s)
         items.sort(key=lambda item: -wall_s[entries[cases[item]].group])
 
     def _entry(self, item: pytest.Item, case: Case) -> Entry:

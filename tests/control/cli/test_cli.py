@@ -328,6 +328,12 @@ def test_shell_completes_values(
     assert (said.code, said.out.splitlines()) == (0, [f"plain,{completed}"])
 
 
+@pytest.mark.parametrize("shell", ["fish", "zsh"])
+def test_the_completion_script_calls_labrys(labrys: Labrys, shell: str) -> None:
+    said = labrys("completion", shell)
+    assert (said.code, f"{VARIABLE}={shell}_complete" in said.out) == (0, True)
+
+
 def test_run_may_be_named_by_its_test(labrys: Labrys) -> None:
     assert labrys("test", "--env", "sim", "--time-limit", "0.5", "--name", "mine").code in (0, 3)
     assert labrys("show", "mine").out.startswith("labrys: seed ")

@@ -90,6 +90,15 @@ def test_simulated_nodes_show_doubled_requests_and_do_so_again(tmp_path):
 
 
 @pytest.mark.integration(needs="simulator")
+def test_correct_nodes_survive_reordered_messages(tmp_path):
+    words = ("--env", "sim", "--faults", "reorder", "--fault-interval", "1", "--time-limit", "3")
+    run = run_of(tmp_path, f"{NODE} leader", *words, "--concurrency", "6", "--rate", "100")
+    out = run.end()
+    assert run.process.returncode == 0, out
+    assert run.results()["checkers"]["coverage"]["data"]["kinds"]["reorder"]["bit"]
+
+
+@pytest.mark.integration(needs="simulator")
 @pytest.mark.nightly
 @pytest.mark.parametrize("env", ["local", "sim"])
 def test_a_line_that_is_no_message_is_invalid_also_when_checked_again(tmp_path, env):
