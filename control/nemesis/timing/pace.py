@@ -3,8 +3,8 @@
 A fixed timetable (see `schedule`) is too fast for a store whose elections take seconds, so that
 nothing is ever written, and wastes its time on one that needs milliseconds. Here faults wait for
 acknowledged writes, and all times are multiples of the election time. At first that is the time
-from the start of the nodes to the first write. It is measured whenever writes stay away during a
-fault, and then come back.
+from the start of the nodes to the first write, up to a few seconds. It is measured whenever writes
+stay away during a fault, and then come back.
 
 Which faults come is up to a script: `rounds`, `pivots` or `application`. Nothing but the seed and
 the history decides. So a simulated run repeats exactly, also from the list of its faults.
@@ -42,6 +42,8 @@ SECOND_NS: Final = 1_000_000_000
 _PATIENCE: Final = 3
 """In election times: how long a write is awaited during a fault."""
 _ELECTION_MIN_NS: Final = SECOND_NS // 10
+_START_MAX_NS: Final = 3 * SECOND_NS
+"""A first start that takes longer does more than elect a leader."""
 _ELECTIONS_KEPT: Final = 3
 """The longest of the last so many counts."""
 _LONG_WAIT_NS: Final = 10 * SECOND_NS
@@ -114,6 +116,8 @@ class Pace:
         self._owed: dict[str, set[str | None]] = {}
         """By kind: what it has to show, in the same form."""
         self._elections_ns: deque[int] = deque(maxlen=_ELECTIONS_KEPT)
+        self._start_ns = 0
+        """From the start of the nodes to the first write."""
 
     def see(self, op: Op) -> None:
         """Take the next op of the history."""
@@ -159,7 +163,8 @@ class Pace:
         yield from self.wait(lambda: bool(progress.writes), patience_ns)
         yield from self.await_life()
         first_ns = progress.writes[0] if progress.writes else self.now_ns
-        self._elections_ns.append(first_ns - progress.started_ns)
+        self._start_ns = first_ns - progress.started_ns
+        self._elections_ns.append(min(self._start_ns, _START_MAX_NS))
         # How nodes answer without a fault tells a follower from a broken node; see `AfterHeal`.
         yield from self.wait(lambda: progress.ended >= OK_MIN, patience_ns)
         if not progress.has_one_node:
@@ -256,7 +261,7 @@ class Pace:
     @property
     def long_wait_ns(self) -> int:
         """How long it is awaited without one."""
-        return max(_LONG_WAIT_NS, self.patience_ns)
+        return max(_LONG_WAIT_NS, self.patience_ns, _PATIENCE * self._start_ns)
 
     def span_ns(self, elections: tuple[float, float]) -> int:
         """Draw a time between so many election times."""

@@ -67,10 +67,11 @@ def played(
     seed: int = 1,
     keeps_rate: bool = False,
     promised_s: float | None = None,
+    start_s: int = 0,
     **more: Any,
 ) -> list[Op]:
     clients = gen.clients(gen.repeat(gen.template("write")))
-    progress = Progress(lambda op: True, 0, promised_s=promised_s)
+    progress = Progress(lambda op: True, -start_s * SECOND, promised_s=promised_s)
     pace = Pace(progress, random.Random(seed), rate=20, keeps_rate=keeps_rate)
     steps = MixedRounds(kinds, Timetable(5.0, rounds=rounds, **more), str(seed), pace).steps()
     both = InRounds(clients, pace, steps)
@@ -87,6 +88,17 @@ def starts(history: list[Op]) -> list[Op]:
 
 def writes(history: list[Op], after: Op, before: Op) -> int:
     return sum(op.type is OpType.OK for op in history[after.index : before.index])
+
+
+def test_a_slow_first_start_is_not_taken_for_an_election() -> None:
+    history = played(Store(0.2), KILL_ALL, start_s=60)
+    assert len(starts(history)) == 6
+    assert history[-1].time < 20 * SECOND
+
+
+def test_a_slow_first_start_still_gets_a_slow_first_failover() -> None:
+    history = played(Store(15), ISOLATE, start_s=15, rounds=1)
+    assert writes(history, *faults(history))
 
 
 @pytest.mark.parametrize("election_s", [0.2, 5.0])
