@@ -86,7 +86,9 @@ def excuse_expiry(results: Results, facts: Facts) -> Results:
         )
 
     late: dict[str | None, int] = {}
+    invented: set[int] = set()
     for portion in events.in_portions():
+        invented.update(() if facts.promise else _reads_of_unwritten_values(portion))
         cuts = first_late_calls(portion, is_late)
         stuck = _keys_of_stuck_jobs(portion, facts.promise, cuts)
         late |= {key: cut for key, cut in cuts.items() if key not in stuck}
@@ -94,7 +96,7 @@ def excuse_expiry(results: Results, facts: Facts) -> Results:
         return results
     # Operations without a key may concern any object, unless marked methods promise otherwise.
     is_all_old = None in late and facts.promise is None
-    while_young = partial(_without, lambda invoke: _is_late(invoke, late))
+    while_young = partial(_without, lambda op: _is_late(op, late) and op.index not in invented)
     of_young = partial(_without, lambda invoke: is_all_old or invoke.key in late)
     amended = dict(results)
     for checker in (each for each in facts.checkers if each.name in failed):
@@ -129,6 +131,21 @@ def _reused_ids(
         has_id = one.is_ok and one.f in methods and methods[one.f].returns_id
         if has_id and (first := first_with.setdefault(json_text(one.value), one)) is not one:
             yield one, first
+
+
+def _reads_of_unwritten_values(history: History) -> Iterator[int]:
+    """Yield the reads of registers that no expiry explains, because it only removes values.
+
+    A missing value may look like an empty one.
+    """
+    for operations in history.operations_by_key().values():
+        if all(one.f in ("read", "write", "cas", "delete") for one in operations):
+            updates = (one.invoke for one in operations if one.f in ("write", "cas"))
+            written = {json_text(op.value[-1] if op.f == "cas" else op.value) for op in updates}
+            for one in operations:
+                is_read = one.f == "read" and one.is_ok and bool(one.value)
+                if is_read and json_text(one.value) not in written:
+                    yield one.call
 
 
 def _keys_of_stuck_jobs(history: History, promise: Promise | None, late: _Late) -> set[str | None]:

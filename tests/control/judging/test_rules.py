@@ -142,6 +142,17 @@ class Db(ProcessSystem):
 """
 
 
+@pytest.mark.parametrize(("value", "found"), [(None, []), (1, []), (987, ["unwritten"])])
+def test_an_expiry_explains_a_missing_value_but_not_an_invented_one(value, found, tmp_path):
+    (tmp_path / "db.py").write_text(EXPIRING)
+    spec = resolve({"system": str(tmp_path / "db.py"), "env": "netns", "nodes": 1})
+    run = Played().op("write", value=1).op("read", value=1)
+    run.now = 10**10
+    results = scripted(run.op("read", value=value), spec)
+    failed = (check for check in results.values() if check.verdict is Verdict.INVALID)
+    assert [finding.kind for check in failed for finding in check.findings] == found
+
+
 @pytest.mark.parametrize(("refusals", "found"), [(0, []), (30, ["stall"])])
 def test_an_expiry_that_explains_a_failed_recovery_hides_no_stall(refusals, found, tmp_path):
     (tmp_path / "db.py").write_text(EXPIRING)
