@@ -38,10 +38,13 @@ def suspect_checks(results: Results) -> dict[str, CheckResult]:
         unknown = {name: unknown[name] for name in unknown.keys() & {UnhandledErrors.name}}
     items = results.data_of(evidence.NAME)
     of_history = {Stats.name, *items.get("checkers", {}).get("undecided", ())}
+    # A user's further checker may look for an event, such as a snapshot, that not every seed has.
+    main = next(iter(results.checkers), None)
     return {
         name: check
         for name, check in unknown.items()
         if check.cause not in _HARMLESS
+        and not (name != main and check.cause is Cause.OTHER)
         and not (name in of_history and check.cause in _HARMLESS_IN_HISTORY)
     }
 

@@ -57,6 +57,7 @@ UNPROVEN = CheckResult(Verdict.UNKNOWN, "", findings=(Finding("", kind="unproven
         ({"evidence": evidence("an item of tomorrow")}, ["evidence"]),
         ({"stats": unknown(never_works=["cas"])}, ["stats"]),
         ({"main": unknown(), "evidence": evidence()}, ["main"]),
+        ({"main": CheckResult(Verdict.VALID, ""), "snapshots": unknown()}, []),
         ({"of the user": vacuous("no node wrote")}, ["of the user"]),
     ],
 )
