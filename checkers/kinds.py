@@ -29,5 +29,7 @@ VIOLATION: Final = "violation"
 """A broken invariant, which ends a simulated run."""
 
 NOT_RECOVERED: Final = "not-recovered"
+STUCK_FOLLOWER: Final = "stuck-follower"
+MEMBERS_DIFFER: Final = "members-differ"
 STALL: Final = "stall"
 """No progress beside a healthy majority, though it is promised."""

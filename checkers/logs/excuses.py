@@ -11,6 +11,7 @@ If a step of such a fault failed and no evidence came from the node, only the re
 lost. The fault is then *unconfirmed*: a crash in its time is neither a finding nor excused.
 """
 
+from bisect import bisect_right
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from signal import SIGKILL
 from typing import Any, Final, NamedTuple
@@ -226,17 +227,25 @@ class Excuses:
         """Return until when a database may be waiting for the wall clock to catch up."""
         return max((until_ns for _, until_ns in self._clock_setbacks()), default=0)
 
-    def aftermaths(self) -> Iterator[tuple[int, int]]:
+    def aftermaths(self, worked_ns: Sequence[int]) -> Iterator[tuple[int, int]]:
         """Yield the times in which a correct node may not serve, although its fault is undone.
 
-        A process that has survived disk errors may pass writes on, and still store nothing.
+        `worked_ns` has, in order, the times after which the node has acknowledged or applied a
+        write. One that is long enough after the repair of a disk or a clock ends their excuse.
         """
+
+        def works_again_ns(after_ns: int) -> int:
+            place = bisect_right(worked_ns, after_ns)
+            return worked_ns[place] if place < len(worked_ns) else FOREVER
+
         yield from ((self._story(event)[0].time, FOREVER) for event, _ in self._losses())
-        yield from self._clock_setbacks()
+        for start_ns, until_ns in self._clock_setbacks():
+            yield start_ns, min(until_ns, works_again_ns(start_ns + AFTER_REPAIR_NS))
         for repair, facts in self._disk_errors():
             if "age_ms" in facts or "lives" not in facts:  # The same process is still running.
                 ends = (each.time for each in self._events if effects_of(each).ends_process)
-                until_ns = next((end for end in ends if end > repair.time), FOREVER)
+                restart_ns = next((end for end in ends if end > repair.time), FOREVER)
+                until_ns = min(restart_ns, works_again_ns(self._limit_ns(repair)))
                 yield self._story(repair)[0].time, until_ns
 
     def _losses(self) -> Iterator[tuple[FaultEvent, str]]:

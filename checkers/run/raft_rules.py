@@ -10,16 +10,17 @@ killed at that moment. Only a leader's term was certainly kept: others voted for
 """
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any, Final, Protocol
 
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.kinds import STATES_DIFFER, TWO_LEADERS
 from labrys.checkers.proof import Fact
+from labrys.checkers.run.facts.roster import forgetful_nodes
+from labrys.checkers.status import Term, term_order, term_text
 from labrys.checkers.text import counted
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 
-LEADER: Final = "leader"
 _TOLD_MAX: Final = 20
 
 
@@ -42,25 +43,20 @@ class Statement(Protocol):
 class RaftRules:
     """Takes the statements of each node in their order, one node after the other."""
 
-    def __init__(self, faults: Iterable[FaultEvent], *, is_early: bool, is_alone: bool) -> None:
+    def __init__(self, faults: Sequence[FaultEvent], *, is_early: bool, is_alone: bool) -> None:
         """`is_early`: a node may name a term before it is on disk. `is_alone`: it has no peers."""
         self._is_early = is_early
         self._always_forgets = is_early and is_alone  # it needs no other vote
-        self._forgetful = {
-            node
-            for fault in faults
-            if fault.plan.get("forgets") is True
-            for node in (*fault.targets, *fault.plan.get("or_later", ()))
-        }
-        self._term: dict[str, tuple[int, Statement]] = {}
-        self._led: dict[str, tuple[int, Statement]] = {}
+        self._forgetful = forgetful_nodes(faults)
+        self._term: dict[str, tuple[Term, Statement]] = {}
+        self._led: dict[str, tuple[Term, Statement]] = {}
         self._commit: dict[str, tuple[int, Statement]] = {}
         self._states: dict[int, tuple[str, Statement]] = {}
         """By index: the hash that was named first."""
         self._findings: list[Finding] = []
-        self.leaders: dict[int, dict[str, Fact]] = {}
+        self.leaders: dict[Term, dict[str, Fact]] = {}
         """By term: who said it leads, and where."""
-        self.terms: set[int] = set()
+        self.terms: set[Term] = set()
         self.commits = self.compared = 0
 
     def restart(self, node: str) -> None:
@@ -73,13 +69,14 @@ class RaftRules:
             if node in self._led:
                 self._term[node] = self._led[node]
 
-    def term(self, said: Statement, term: int) -> None:
+    def term(self, said: Statement, term: Term) -> None:
         """Take the term of a node."""
         self.terms.add(term)
         last, before = self._term.get(said.node, (term, said))
-        if term < last:
-            message = f"Term went back: {said.node} was in term {last} and is in term {term} now"
-            proof = [before.fact(f"was in term {last}"), said.fact(f"is in term {term}")]
+        if term_order(term) < term_order(last):
+            was, now = f"was in term {term_text(last)}", f"is in term {term_text(term)}"
+            message = f"Term went back: {said.node} {was} and {now} now"
+            proof = [before.fact(was), said.fact(now)]
             self.add("term-fell", f"{message} ({said.where()}).", said, proof, term=term)
         self._term[said.node] = term, said
 
@@ -94,18 +91,16 @@ class RaftRules:
             self.add("commit-fell", f"{message} ({said.where()}).", said, proof, commit=commit)
         self._commit[said.node] = commit, said
 
-    def lead(self, said: Statement, term: int) -> None:
+    def lead(self, said: Statement, term: Term) -> None:
         """Take the claim of a node that it leads."""
         self._led[said.node] = term, said
         nodes = self.leaders.setdefault(term, {})
         if said.node in nodes:
             return
-        led = said.fact(f"led in term {term}")
+        led = said.fact(says := f"led in term {term_text(term)}")
         if nodes:
-            message = (
-                f"Two leaders: {said.node} led in term {term} ({said.where()}), and so did "
-                f"{', '.join(nodes)}."
-            )
+            others = ", ".join(nodes)
+            message = f"Two leaders: {said.node} {says} ({said.where()}), and so did {others}."
             self.add(TWO_LEADERS, message, said, [*nodes.values(), led], term=term)
         nodes[said.node] = led
 
@@ -134,16 +129,17 @@ class RaftRules:
 
     def data(self) -> dict[str, Any]:
         """Return how much has been checked."""
+        terms = sorted(self.leaders, key=term_order)
         return {
-            "leaders": {str(term): list(nodes) for term, nodes in sorted(self.leaders.items())},
+            "leaders": {term_text(term): list(self.leaders[term]) for term in terms},
             "terms": len(self.terms),
             "commits": self.commits,
             "states": len(self._states),
         }
 
-    def broken(self) -> CheckResult | None:
-        """Return the result, if a rule is broken."""
-        if not (findings := self._findings):
+    def broken(self, others: Iterable[Finding] = ()) -> CheckResult | None:
+        """Return the result, if a rule is broken or there are other findings."""
+        if not (findings := [*self._findings, *others]):
             return None
         kinds = dict.fromkeys(finding.data["anomaly"] for finding in findings)
         alone = findings[0].data.get("promise")

@@ -5,18 +5,35 @@ before an election with the term after it. A pair therefore counts only if two a
 it. The commit index is not judged: it may fall after a restart, which can pass unnoticed.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
 from typing import Any, Final, NamedTuple
+
+from msgspec.structs import replace
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
+from labrys.checkers.kinds import STUCK_FOLLOWER, TWO_LEADERS
+from labrys.checkers.logs.excuses import AFTER_REPAIR_NS
 from labrys.checkers.proof import Fact
-from labrys.checkers.run.raft_rules import LEADER, RaftRules
-from labrys.checkers.status import Status
+from labrys.checkers.run.at_rest import AtRest
+from labrys.checkers.run.facts.fault_spans import spans_of
+from labrys.checkers.run.facts.roster import Roster
+from labrys.checkers.run.facts.times import Times
+from labrys.checkers.run.raft_rules import RaftRules
+from labrys.checkers.status import LEADER, Status, term_order
+from labrys.checkers.support.fault_effects import without_commands
 from labrys.checkers.support.reads import reads_run
 from labrys.checkers.verdict import Cause, CheckResult, Verdict
 
 HOOK: Final = "poll_raft_status"
+_MISTAKEN_NS: Final = 5 * 10**9
+"""A node that has only just started may give an incomplete answer, so a mistake has to last."""
+_HINTS: Final = {
+    TWO_LEADERS: "if your store may elect several leaders in a term, as openraft does by default, "
+    f"let {HOOK}() return the whole ballot as `term`, such as [term, node id]",
+    STUCK_FOLLOWER: "if a follower may need longer to catch up, raise healthy_within_s",
+}
 
 
 class _Answer(NamedTuple):
@@ -35,8 +52,9 @@ class _Answer(NamedTuple):
 
 @reads_run
 class RaftStatus:
-    """Checks the statuses that `poll_raft_status` has returned for violations of Raft's invariants.
-    The verdict is unknown if no node has answered."""
+    """Checks the statuses that `poll_raft_status` has returned for violations of Raft's invariants,
+    and that every voter catches up after the recovery. The verdict is unknown if no node has
+    answered, or if that method fails for a node without a fault."""
 
     name = "raft-status"
 
@@ -46,15 +64,19 @@ class RaftStatus:
         for statuses in evidence.statuses.values():
             _read(statuses, rules)
         every = [status for statuses in evidence.statuses.values() for status in statuses]
-        if result := rules.broken() or _unusable(every):
+        at_rest = AtRest(evidence)
+        if result := rules.broken(at_rest.findings()):
+            return replace(result, hint=_HINTS.get(result.findings[0].data["anomaly"]))
+        if result := _unusable(every, [*_failures(evidence, at_rest)]):
             return result
         told = [rules.leaders_in_words()] * bool(rules.leaders)
         told += ["no term went back"] * bool(rules.terms)
         told += [f"state hashes agree ({rules.compared} checked)"] * bool(rules.compared)
+        if not told and all(each.any_term is None and each.state_hash is None for each in every):
+            told = ["the status has no term and no state hash to check"]
         if told:
-            return CheckResult(Verdict.VALID, "; ".join(told), data=rules.data())
-        if all(status.term is None and status.state_hash is None for status in every):
-            return CheckResult(Verdict.VALID, "the status has no term and no state hash to check")
+            summary = "; ".join([*told, *at_rest.remarks()])
+            return CheckResult(Verdict.VALID, summary, data=rules.data())
         return CheckResult(
             Verdict.UNKNOWN,
             "no node repeated its term, and no two had a state hash at the same index",
@@ -70,25 +92,44 @@ def _read(statuses: Sequence[Status], rules: RaftRules) -> None:
         if status.error is not None:
             last = None
             continue
-        said = _Answer(status.node, status.time)
+        said, term = _Answer(status.node, status.time), status.any_term
         if last is None or last.starts != status.starts:
             rules.restart(status.node)
         # A node that is still reading its disk says 0.
-        elif status.term and (last.role, last.term) == (status.role, status.term):
-            rules.term(said, status.term)
+        elif term and term_order(term)[0] and (last.role, last.any_term) == (status.role, term):
+            rules.term(said, term)
             if status.role == LEADER:
-                rules.lead(said, status.term)
+                rules.lead(said, term)
         if status.applied and status.state_hash is not None:
             rules.state(said, status.applied, status.state_hash)
         last = status
 
 
-def _unusable(statuses: Sequence[Status]) -> CheckResult | None:
-    """Return why the user's method tells nothing, if it seems to be mistaken."""
+def _failures(evidence: Evidence, at_rest: AtRest) -> Iterator[Status]:
+    """Yield an error for each node whose status could not be read although no fault excuses it."""
+    roster = Roster(evidence)
+    spans = spans_of(without_commands(evidence.faults))
+    faulty = [(span.start_ns, span.end_ns + AFTER_REPAIR_NS) for span in spans]
+    for node, statuses in evidence.statuses.items():
+        if (last := at_rest.judged.get(node)) and last.has_raised and last.waited_s is not None:
+            yield last
+        elif any(status.is_mistake for status in statuses):
+            excused = Times([*faulty, *roster.unfit(node)])
+            times = Times((one.time, to.time) for one, to in pairwise(statuses) if one.is_mistake)
+            if times.without(excused).length_ns >= _MISTAKEN_NS:
+                yield next(status for status in statuses if status.is_mistake)
+
+
+def _unusable(statuses: Sequence[Status], failures: Sequence[Status]) -> CheckResult | None:
+    """Return why the user's method tells too little, if it seems to be mistaken."""
     roles = sorted({status.role for status in statuses if status.role})
-    has_terms = any(status.term for status in statuses)
+    has_terms = any(status.any_term for status in statuses)
     if all(status.error is not None for status in statuses):
         says, hint = f"no node reported its status: {statuses[0].error}", f"fix {HOOK}()"
+    elif failures:
+        nodes = ", ".join(status.node for status in failures)
+        says = f"the status of {nodes} was not checked: {failures[0].error}"
+        hint = f"fix {HOOK}(), or let it return None for a node that has no status"
     elif roles and LEADER not in roles and (roles != ["follower"] or has_terms):
         says = f"no node reported the role {LEADER}, only {', '.join(roles[:5])}"
         hint = f"{HOOK}() has to translate the store's word for that role"

@@ -1,21 +1,19 @@
 """Finds the longest time in which clients got nothing done beside a healthy majority.
 
-A stall is a wait of the timeline. It counts for as long as the same majority of nodes was hit by no
-fault, nor by what a fault has left behind: other nodes have every right to stall.
+A stall is a wait of the timeline. It counts for as long as the same majority of voters was hit by
+no fault, nor by what a fault has left behind: other nodes have every right to stall.
 """
 
 from collections.abc import Iterator, Sequence
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import FOREVER
-from labrys.checkers.logs.excuses import Excuses
+from labrys.checkers.run.facts.roster import Roster
 from labrys.checkers.run.facts.timeline import Timeline
+from labrys.checkers.run.facts.times import Times
 from labrys.checkers.run.facts.waits import Wait
 from labrys.checkers.support.fault_effects import without_commands
-
-_OF_ALL_NODES: Final = frozenset({"membership", "upgrade"})
-"""Faults during which no majority can be told from the ledger."""
 
 
 class Stall(NamedTuple):
@@ -24,8 +22,8 @@ class Stall(NamedTuple):
     start_ns: int
     length_ns: int
     """For how long the store was seen not to serve."""
-    suspected_ns: int
-    """For how long it may not have served."""
+    suspected: Times
+    """When it may not have served."""
     well: tuple[str, ...]
     """The nodes that no fault touched meanwhile."""
     calls: tuple[int, int]
@@ -44,6 +42,7 @@ class Stalls:
     def __init__(
         self,
         timeline: Timeline,
+        roster: Roster,
         nodes: Sequence[str],
         faults: Sequence[FaultEvent],
         roles: Sequence[Sequence[str]],
@@ -51,51 +50,57 @@ class Stalls:
     ) -> None:
         self._timeline = timeline
         self._nodes = nodes
-        self._roles = [{*each} for each in roles or [nodes]]
-        aftermaths = (
-            _Hit(start_ns, end_ns, frozenset({node}))
-            for node in nodes
-            for start_ns, end_ns in Excuses(faults, node).aftermaths()
-        )
+        self._roster = roster
+        self._roles = roles or [nodes]
+        aftermaths = (_Hit(*it, frozenset({node})) for node in nodes for it in roster.unfit(node))
         slowed = (_Hit(start_ns, end_ns, frozenset(nodes)) for start_ns, end_ns in slow_files)
-        hits = [*_hits(nodes, faults), *aftermaths, *slowed]
+        hits = [*_hits(roster, nodes, faults), *aftermaths, *slowed]
         self._hits = sorted(hits, key=lambda hit: hit.start_ns)
 
     def during(self, wait: Wait) -> Iterator[Stall]:
         """Yield a stall for each majority that was healthy during a part of a wait."""
         first_ns, last_ns = wait.start_ns, wait.end_ns
         hits = [hit for hit in self._hits if hit.start_ns <= last_ns and hit.end_ns > first_ns]
+        voters = [
+            it for role in self._roles for it in self._roster.voters(role, (first_ns, last_ns))
+        ]
         for start_ns in (first_ns, *(hit.end_ns for hit in hits if hit.end_ns < last_ns)):
-            end_ns, well = self._while_well(hits, start_ns, last_ns)
+            end_ns, well = self._while_well(hits, voters, start_ns, last_ns)
             unserved = self._timeline.unserved_by(well, wait)
             if suspected := unserved.suspected.within((start_ns, end_ns)):
                 seen_ns = unserved.times.within((start_ns, end_ns)).length_ns * unserved.is_outage
                 calls = [n for each in wait.tries.values() if each.node in well for n in each.calls]
                 ends = min(calls), max(calls)
-                yield Stall(suspected.extent[0], seen_ns, suspected.length_ns, well, ends)
+                yield Stall(suspected.extent[0], seen_ns, suspected, well, ends)
 
     def _while_well(
-        self, hits: Sequence[_Hit], start_ns: int, last_ns: int
+        self, hits: Sequence[_Hit], voters: Sequence[frozenset[str]], start_ns: int, last_ns: int
     ) -> tuple[int, tuple[str, ...]]:
-        """Return until when a majority stays untouched from `start_ns` on, and its nodes."""
+        """Return until when a majority of every set of voters stays untouched, and who does."""
         well = tuple(self._nodes)
         for hit in hits:
             if hit.end_ns > start_ns:
                 rest = tuple(node for node in well if node not in hit.nodes)
-                if any(2 * len(role & {*rest}) <= len(role) for role in self._roles):
+                if any(2 * len(each.intersection(rest)) <= len(each) for each in voters):
                     return max(start_ns, hit.start_ns), well
                 well = rest
         return last_ns, well
 
 
-def _hits(nodes: Sequence[str], faults: Sequence[FaultEvent]) -> Iterator[_Hit]:
+def _hits(roster: Roster, nodes: Sequence[str], faults: Sequence[FaultEvent]) -> Iterator[_Hit]:
     """Yield which nodes each fault may have touched, and when."""
     undone = {event.id: event.time for event in faults if event.stage is FaultStage.UNDONE}
     for event in without_commands(faults):
         if event.stage is not FaultStage.PLANNED:
             continue
-        hit = {*(nodes if event.kind in _OF_ALL_NODES else event.targets or nodes)}
+        end_ns, hit = undone.get(event.id, FOREVER), {*(event.targets or nodes)}
+        if event.kind == "membership":
+            hit |= {*nodes} - {*event.plan.get("members", nodes)}
+            if event.plan.get("times", 1) > 1:  # Which leaders follow the first is not planned.
+                hit |= {*nodes}
+        elif event.kind == "answers" and roster.may_have_led(event, end_ns):
+            hit |= {*nodes}  # Its peers still hear the leader, and have no reason to replace it.
         for node, unheard in (event.plan.get("grudge") or {}).items():
             if node not in hit and not hit.issuperset(unheard):
                 hit.add(node)
-        yield _Hit(event.time, undone.get(event.id, FOREVER), frozenset(hit))
+        yield _Hit(event.time, end_ns, frozenset(hit))

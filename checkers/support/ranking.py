@@ -19,6 +19,7 @@ _STRONGEST_FIRST: Final = (
     (kinds.MISSING,),
     (kinds.NO_ORDER,),
     (kinds.NOT_RECOVERED, kinds.STALL, "unavailable"),  # These often follow from a crash.
+    (kinds.STUCK_FOLLOWER, kinds.MEMBERS_DIFFER),
 )
 _STRENGTH: Final = {kind: rank for rank, alike in enumerate(_STRONGEST_FIRST) for kind in alike}
 _DOUBTS: Final = ("undecided", "unproven", "too-deep", "checks-disagree", "unreadable-assertion")

@@ -31,6 +31,7 @@ class LiveStalls:
         self._waiting: list[Op] = []
         """The events of clients, from the invocation of a write on."""
         self._due_ns = 0.0
+        self._has_failed = False
 
     def see(self, op: Op) -> Finding | None:
         """Take one more event of a client, and return the stall if there is one."""
@@ -39,13 +40,18 @@ class LiveStalls:
             if is_write and is_invoke:
                 self._waiting.append(op)
                 self._due_ns = op.time + (1 + _LOOKS_EVERY) * self._promised_ns
-        elif is_write and not is_invoke and serves(Operation(op, op)):
+        elif is_write and not is_invoke and self._ends_wait(op):
             self._waiting.clear()
         else:
             self._waiting.append(op)
             if op.time >= self._due_ns:
                 return self._look(op.time)
         return None
+
+    def _ends_wait(self, end: Op) -> bool:
+        """Take the end of a write. A refusal does not end a wait in which a write has failed."""
+        self._has_failed = end.type is not OpType.OK and (self._has_failed or not serves(end))
+        return not self._has_failed
 
     def _look(self, now_ns: int) -> Finding | None:
         self._due_ns = now_ns + _LOOKS_EVERY * self._promised_ns

@@ -1,14 +1,15 @@
 """Asks the nodes of a system that has `poll_raft_status`."""
 
+import threading
 from collections.abc import Mapping, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Annotated, TypeAlias, cast
+from typing import TYPE_CHECKING, Annotated, Final, TypeAlias, cast
 
 import msgspec
 
-from labrys.checkers.run.raft_rules import LEADER
+from labrys.checkers.run.errors import is_unintended
 from labrys.checkers.run.raft_status import HOOK
-from labrys.checkers.status import Status
+from labrys.checkers.status import LEADER, NO_ANSWER, Status, term_order
 from labrys.control.base.own_errors.watch import report_if_own
 from labrys.control.environments.base import on_nodes
 from labrys.control.systems.base import ReportsStatus
@@ -16,26 +17,49 @@ from labrys.control.systems.base import ReportsStatus
 if TYPE_CHECKING:
     from labrys.control.systems.process_system import ProcessSystem
 
+GIVEN_UP_S: Final = 5.0
+"""How long a user's method may take. Without a timeout it would wait for a paused node forever."""
 _Index: TypeAlias = Annotated[int, msgspec.Meta(ge=0)]
+_Ballot: TypeAlias = Annotated[tuple[_Index, ...], msgspec.Meta(min_length=1)]
 
 
 class _Reported(msgspec.Struct, forbid_unknown_fields=True):
     role: str | None = None
-    term: _Index | None = None
+    term: _Index | _Ballot | None = None
     commit: _Index | None = None
     applied: _Index | None = None
     state_hash: str | int | None = None
+    members: dict[str, bool] | None = None
+
+
+def is_built_in(system: ReportsStatus) -> bool:
+    """Whether the system's `poll_raft_status` is a part of labrys."""
+    return system.poll_raft_status.__module__.startswith("labrys.")
 
 
 def statuses_of(system: "ProcessSystem", nodes: Sequence[str]) -> dict[str, Status]:
     """Ask these nodes at once. The caller fills in `time` and `starts`."""
-    return on_nodes(nodes, partial(_status, cast(ReportsStatus, system)))
+    if is_built_in(cast(ReportsStatus, system)):
+        return on_nodes(nodes, partial(_status, system))
+    found: dict[str, Status] = {}
+
+    def ask(node: str) -> None:
+        found[node] = _status(system, node)
+
+    threads = [threading.Thread(target=ask, args=(node,), daemon=True) for node in nodes]
+    for thread in threads:
+        thread.start()
+    until_s = system.monotonic_s() + GIVEN_UP_S
+    for thread in threads:
+        thread.join(max(until_s - system.monotonic_s(), 0))
+    late = f"{HOOK} did not return within {GIVEN_UP_S:g} s"
+    return {node: found.get(node) or Status(1, 0, node, error=late) for node in nodes}
 
 
 def leading(statuses: Mapping[str, Status]) -> tuple[str, ...]:
     """Return the nodes that regard themselves as leader, the one of the highest term first."""
     claims = [node for node, status in statuses.items() if status.role == LEADER]
-    return tuple(sorted(claims, key=lambda node: -(statuses[node].term or 0)))
+    return tuple(sorted(claims, key=lambda node: term_order(statuses[node].any_term), reverse=True))
 
 
 def leaders(self: "ProcessSystem") -> tuple[str, ...]:
@@ -43,20 +67,33 @@ def leaders(self: "ProcessSystem") -> tuple[str, ...]:
     return leading(statuses_of(self, self.nodes))
 
 
-def _status(system: ReportsStatus, node: str) -> Status:
+def _status(system: "ProcessSystem", node: str) -> Status:
     from labrys.control.systems.user_code.own_file import in_words
 
     try:
-        answer = system.poll_raft_status(node)
+        answer = cast(ReportsStatus, system).poll_raft_status(node)
     except Exception as error:  # during faults any answer is possible
         report_if_own(error)
-        return Status(1, 0, node, error=in_words(error))
+        is_mistake = is_unintended(type(error).__name__)
+        return Status(1, 0, node, error=in_words(error), is_mistake=is_mistake)
     try:
         told = msgspec.convert(answer, _Reported | None, strict=False)
+        if told and told.members and told.members.keys().isdisjoint(system.nodes):
+            raise msgspec.ValidationError(f"name the members as labrys does, such as {node}")
     except msgspec.ValidationError as error:
-        return Status(1, 0, node, error=f"{HOOK} returned {answer!r:.200}: {error}")
+        why = f"{HOOK} returned {answer!r:.200}: {error}"
+        return Status(1, 0, node, error=why, is_mistake=True)
     if told is None or told == _Reported():
-        return Status(1, 0, node, error="no answer")
-    role = told.role and told.role.lower()
-    state_hash = None if told.state_hash is None else str(told.state_hash)
-    return Status(1, 0, node, 0, role, told.term, told.commit, told.applied, state_hash)
+        return Status(1, 0, node, error=NO_ANSWER)
+    return Status(
+        1,
+        0,
+        node,
+        role=told.role and told.role.lower(),
+        term=None if isinstance(told.term, tuple) else told.term,
+        ballot=told.term if isinstance(told.term, tuple) else None,
+        commit=told.commit,
+        applied=told.applied,
+        state_hash=None if told.state_hash is None else str(told.state_hash),
+        members=told.members or None,
+    )

@@ -50,9 +50,9 @@ class Service:
                 self._preparing_ns = max(sent_ns - self._final_ns - 1, 0)
             sent_ns, end_ns = sent_ns - self._preparing_ns, end_ns - self._preparing_ns
             # The phase begins after a write through every node.
-            is_write, has_written = True, serves(operation)
+            is_write, has_written = True, end is not None and serves(end)
             if has_written:
-                self._timeline.serve(sent_ns, end_ns, has_written=True)
+                self._timeline.serve(sent_ns, end_ns, has_written=True, has_read=True)
         if is_write:
             place = bisect_left(self._moments, sent_ns) - 1
             if sent_ns < self._sent_ns[place]:

@@ -13,7 +13,7 @@ from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FAIL, FOREVER, OK, Operation
 from labrys.checkers.op import Op
 from labrys.checkers.promises.promise import NOT_YET
-from labrys.checkers.run.errors import error_code, was_answered
+from labrys.checkers.run.errors import error_code, is_own_refusal
 from labrys.checkers.run.facts.after_heal import refers_to_leader
 from labrys.checkers.run.facts.fault_spans import spans_of
 from labrys.checkers.run.facts.times import Interval, Times
@@ -25,8 +25,17 @@ REACH_NS: Final = 1_000_000_000
 _REQUESTS_MIN: Final = 20
 """This many failures are an outage even if some node was not asked. Fewer may all have gone to a
 minority that was down."""
-_ONLY_READ: Final = frozenset({"mismatch", "not-found", NOT_YET})
-"""A store that accepts no write can still give these responses."""
+_READS_MIN: Final = 5
+"""While writes succeed, fewer failed reads in a row are not an outage."""
+_OF_LOCKS: Final = frozenset({"held", "fenced"})
+_REFUSALS: Final = frozenset({"mismatch", "not-found", NOT_YET, *_OF_LOCKS})
+"""The responses that the data can explain. It never explains an abort with `conflict`."""
+_PLAIN_REFUSALS: Final = {
+    **dict.fromkeys(("write", "append", "enqueue", "send"), frozenset[str]()),
+    "add": _OF_LOCKS,
+    "read": frozenset({"not-found", NOT_YET}),
+}
+"""The same for the operations that have no condition."""
 
 
 class Traffic(NamedTuple):
@@ -59,6 +68,10 @@ class Timeline:
     def __init__(self, evidence: Evidence, traffic: Traffic, kept_from_ns: int = FOREVER) -> None:
         """The single waits of at least `kept_from_ns` are kept in `reads` and `writes`."""
         self.reads, self.writes = Waits(kept_from_ns), Waits(kept_from_ns)
+        self._failed_reads = Waits(kept_from_ns)
+        """Only a read ends these waits, while any response ends those in `reads`."""
+        self.only_reads: list[Wait] = []
+        """After `finish`: the single waits in which reads failed although others were served."""
         self.spans = spans_of(evidence.faults)
         self.standstills = Times(evidence.standstills)
         self.end_ns = self.last_sent_ns = 0
@@ -92,31 +105,49 @@ class Timeline:
         is_write = needs_writing = not self._traffic.is_read(invoke)
         is_served = end is not None
         if end is not None and end.type is not OK:
-            needs_writing = is_write and error_code(end) not in _ONLY_READ
-            is_served = serves(operation)
+            is_served = serves(end)
+            needs_writing = is_write and not is_served  # A refusal hides no failed write.
         self._nodes[is_write].add(invoke.node)
         if not is_served or end_ns - invoke.time >= SLOW_MIN_NS:
             waits = self.writes if needs_writing else self.reads
-            waits.begin(self._tried(invoke, end, is_served=is_served), has_failed=not is_served)
+            tries = self._tried(invoke, end, is_served=is_served)
+            waits.begin(tries, has_failed=not is_served)
+            if not (is_write or is_served):
+                self._failed_reads.begin(tries, has_failed=True)
         if is_served:
-            self.serve(invoke.time, end_ns, has_written=needs_writing)
+            self.serve(invoke.time, end_ns, has_written=needs_writing, has_read=not is_write)
         elif end_ns > self.end_ns:
             self.end_ns = end_ns
         return is_write, needs_writing and is_served
 
-    def serve(self, sent_ns: int, end_ns: int, *, has_written: bool) -> None:
+    def serve(self, sent_ns: int, end_ns: int, *, has_written: bool, has_read: bool) -> None:
         """Take a response that ends earlier waits."""
         self.reads.serve(sent_ns, end_ns)
         if has_written:
             self.writes.serve(sent_ns, end_ns)
+        if has_read:
+            self._failed_reads.serve(sent_ns, end_ns)
         if end_ns > self.end_ns:
             self.end_ns = end_ns
 
     def finish(self) -> list[Wait]:
         """End the waits, and return them in order, joined where they overlap."""
-        self.reads.finish(self.end_ns)
-        self.writes.finish(self.end_ns)
-        return joined(self.reads.overlapping + self.writes.overlapping)
+        for each in (self.reads, self.writes, self._failed_reads):
+            each.finish(self.end_ns)
+        waits = self.reads.overlapping + self.writes.overlapping
+        waited = Times((wait.start_ns, wait.end_ns) for wait in waits)
+
+        def is_of_reads_alone(wait: Wait) -> bool:
+            tries = wait.tries.values()
+            failing = Times((each.first_ns, each.last_ns) for each in tries)
+            return (
+                sum(each.requests for each in tries) >= _READS_MIN
+                and self._needed(wait) <= {each.node for each in tries}
+                and failing.without(waited).length_ns > REACH_NS
+            )
+
+        self.only_reads = [*filter(is_of_reads_alone, self._failed_reads.single)]
+        return joined([*waits, *filter(is_of_reads_alone, self._failed_reads.overlapping)])
 
     def unserved(self, wait: Wait) -> Unserved:
         """Return when the clients went without service during a wait."""
@@ -125,15 +156,16 @@ class Timeline:
     def unserved_by(self, nodes: Collection[str], wait: Wait) -> Unserved:
         """Return when these nodes have provably served nobody during a wait.
 
-        A fault may have swallowed the last requests, while new ones would have been served.
+        A fault may have swallowed the last requests, while new ones would have been served. The
+        whole time in which the nodes were asked is suspected, even if they refused as followers do.
         """
         tries = [each for each in wait.tries.values() if each.node in nodes]
         needed = self._needed(wait).intersection(nodes)
-        found = self._unserved(wait, tries, needed, 0)
-        if not self._losing.within((0, wait.end_ns)):
-            return found
-        sent = (each._replace(until_ns=each.last_ns) for each in tries)
-        return self._unserved(wait, sent, needed, 0)._replace(suspected=found.suspected)
+        asked = Times((each.first_ns, each.until_ns) for each in tries)
+        if self._losing.within((0, wait.end_ns)):
+            tries = [each._replace(until_ns=each.last_ns) for each in tries]
+        suspected = Times([asked.extent] if asked else ()).within(self._watched(wait))
+        return self._unserved(wait, tries, needed, 0)._replace(suspected=suspected)
 
     def _tried(self, invoke: Op, end: Op | None, *, is_served: bool) -> Tries:
         sent_ns, traffic = invoke.time, self._traffic
@@ -170,19 +202,21 @@ class Timeline:
             first_ns = max(by_node[node].first_ns for node in needed)
             until_ns = min(by_node[node].until_ns for node in needed)
             windows.append((first_ns - reach_ns, until_ns + reach_ns))
-        suspected = Times(windows).within((wait.start_ns, min(wait.end_ns, self._horizon_ns())))
+        suspected = Times(windows).within(self._watched(wait))
         asked = Times(part for node in by_node for part in self._asked[node].within(*suspected))
         # Clients that follow the leader have no reason to ask every node.
         is_enough = failures >= (1 if self._traffic.follows_leader else _REQUESTS_MIN)
         return Unserved(asked.without(self.standstills), is_everywhere or is_enough, suspected)
 
-    def _horizon_ns(self) -> int:
-        """Return when labrys stopped looking. A fault may have swallowed its last requests."""
+    def _watched(self, wait: Wait) -> Interval:
+        """Return a wait until labrys stopped looking. A fault may swallow the last requests."""
         end_ns = self.last_sent_ns + REACH_NS
-        return end_ns if self._losing.within((self.last_sent_ns, end_ns)) else FOREVER
+        horizon_ns = end_ns if self._losing.within((self.last_sent_ns, end_ns)) else FOREVER
+        return wait.start_ns, min(wait.end_ns, horizon_ns)
 
 
-def serves(operation: Operation) -> bool:
-    """Whether the response is a success or a right refusal."""
-    end = operation.completion
-    return end is not None and (was_answered(operation) or error_code(end) in _ONLY_READ)
+def serves(end: Op) -> bool:
+    """Whether a response is a success, or a refusal that the data can explain."""
+    if end.type is OK or is_own_refusal(end):
+        return True
+    return error_code(end) in _PLAIN_REFUSALS.get(end.f, _REFUSALS)

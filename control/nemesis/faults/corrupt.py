@@ -24,6 +24,7 @@ import shlex
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final
 
+from labrys.checkers.run.facts.roster import FORGETS
 from labrys.control.environments.base import Environment, check, on_nodes
 from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import next_life
@@ -120,7 +121,7 @@ class Corrupt(Corruption):
         if not self.options.beyond:
             self.undo()
         planned = super().settle(plan)
-        settled = {**planned.plan, "forgets": True}
+        settled = {**planned.plan, FORGETS: True}
         if self.options.beyond:
             return Planned(planned.targets, settled)
         damaged = self._damaged_nodes()

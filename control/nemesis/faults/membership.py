@@ -18,6 +18,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from labrys.checkers.fault import REFUSED
+from labrys.checkers.run.facts.roster import FORGETS
 from labrys.control.environments.base import Environment
 from labrys.control.environments.process import State
 from labrys.control.errors import ClusterError, UsageError
@@ -129,7 +130,7 @@ class Membership(FaultPackage):
         chosen = removable(members, whole, wanted, least=least)
         settled |= {"members": list(members), "nodes": list(chosen)}
         if mode == REPLACE or self._rejoining:
-            settled["forgets"] = True
+            settled[FORGETS] = True
         if mode == LEADER and self._rejoining:
             settled["or_later"] = list(members)  # The next leaders are not known yet.
         return Planned(chosen, settled)

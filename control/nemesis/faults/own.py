@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Final, cast
 
 from labrys.checkers.logs.marks import OWN_FAULT, SCRIPT
+from labrys.checkers.run.facts.roster import FORGETS
 from labrys.checkers.support.fault_effects import COMMAND
 from labrys.control.clients.worker import not_json
 from labrys.control.environments.backends import backend_of
@@ -20,6 +21,7 @@ from labrys.control.systems.roles.stack import as_written
 from labrys.control.systems.user_code.fault_limits import (
     FaultThrough,
     acts_on_processes,
+    erases_data,
     only_sends_requests,
     refusing_commands,
 )
@@ -79,10 +81,18 @@ class OwnFault(AimedFault):
         self._marks = [OWN_FAULT] if is_requests else [OWN_FAULT, SCRIPT]
         if acts_on_processes(self.fault, type(system)):
             self._spares, self._marks = dict.fromkeys(env.nodes, False), [OWN_FAULT]
+        self._erases_data = erases_data(self.fault, type(system))
         self._met_ms: dict[tuple[str, int], int] = {}
         """By node and life: the age at which a process first outlived a script."""
         self.ended: set[str] = set()
         """The nodes whose processes have ended during their latest fault."""
+
+    def settle(self, plan: Mapping[str, Any]) -> Planned:
+        """Choose the targets, and note whether they will lose their data."""
+        planned = super().settle(plan)
+        if self._erases_data:
+            return Planned(planned.targets, {**planned.plan, FORGETS: True})
+        return planned
 
     def _caller(self, system: ProcessSystem) -> Any:
         """Return the user's fault, or a proxy that calls it within the limits of its nodes."""

@@ -15,6 +15,7 @@ import shlex
 from collections.abc import Mapping
 from typing import Any, Final
 
+from labrys.checkers.run.facts.roster import FORGETS
 from labrys.control.environments.base import check, on_nodes
 from labrys.control.environments.process import State
 from labrys.control.environments.supervisor import next_life
@@ -49,7 +50,7 @@ class CorruptMinority(Corruption):
     def settle(self, plan: Mapping[str, Any]) -> Planned:
         """Look up the leader if it is the target, and keep to a minority of the nodes."""
         planned = super().settle(plan)
-        planned = Planned(planned.targets, {**planned.plan, "forgets": True})
+        planned = Planned(planned.targets, {**planned.plan, FORGETS: True})
         if self.options.beyond:
             return planned
         nodes, damaged = self.env.nodes, self.system.damaged

@@ -71,6 +71,8 @@ _BY_KIND: Final = {
     kinds.STATES_DIFFER: _SAME,
     kinds.TWO_LEADERS: ("two nodes lead in one term", "At most one node leads in each term."),
     kinds.NOT_RECOVERED: ("the system does not recover", _SERVES),
+    kinds.STUCK_FOLLOWER: ("a follower never catches up", "Every voter applies all entries."),
+    kinds.MEMBERS_DIFFER: ("nodes disagree on the members", "All members list the same members."),
     kinds.STALL: ("a healthy majority makes no progress", _SERVES),
 }
 """The symptom and the expected result."""

@@ -311,7 +311,7 @@ class Deployment:
     def end_states(self, timeout_s: float) -> dict[str, dict[str, Any] | None]:
         """Return what each node holds once the cluster is at rest."""
         states = dict(self.system.end_states(timeout_s, give_up=self._give_up))
-        self.leaders.ask_at_rest(self._give_up)
+        self.leaders.ask_at_rest(self.patience.is_catch_up_overdue, self._give_up)
         if not self._give_up():
             self.stage.await_rest()
         return states

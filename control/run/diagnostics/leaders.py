@@ -15,6 +15,7 @@ from typing import Final
 from labrys.checkers.logs.marks import ENDED, STARTED, without_time
 from labrys.checkers.run.raft_log import Events
 from labrys.control.base.own_errors.watch import report_if_own
+from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run.diagnostics.background import in_background
 from labrys.control.run.diagnostics.status_watch import AGAIN_S, StatusWatch
 from labrys.control.run.stage import Stage
@@ -26,6 +27,7 @@ from labrys.control.store.files.roles import (
     forget_roles,
     read_roles,
 )
+from labrys.control.store.run_directory import RunDirectory
 from labrys.control.systems.base import KnowsLeaders
 from labrys.control.systems.observed_leader import Logs
 from labrys.control.systems.registry import SIMULATED
@@ -79,11 +81,12 @@ class LeaderWatch:
         """Get the statuses of these nodes, and wait for them."""
         self._statuses.ask_now(nodes)
 
-    def ask_at_rest(self, give_up: Callable[[], bool]) -> None:
-        """Get the last statuses, after the clients have ended."""
+    def ask_at_rest(self, is_overdue: Callable[[float], bool], give_up: Callable[[], bool]) -> None:
+        """Get the last statuses, after the clients have ended; see `StatusWatch.ask_at_rest`."""
         if self._statuses.parts:
             self.end()
-            self._statuses.ask_at_rest(give_up)
+            faults = read_ledger(RunDirectory(self._run_dir).ledger)
+            self._statuses.ask_at_rest([*faults], is_overdue, give_up)
 
     def end(self) -> None:
         """Stop, before the nodes do."""

@@ -2,24 +2,33 @@
 
 import threading
 from collections import Counter
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
+from itertools import count
 from pathlib import Path
 from typing import Final
 
 from msgspec.structs import replace
 
-from labrys.checkers.status import Status
+from labrys.checkers.checker import Evidence
+from labrys.checkers.fault import FaultEvent
+from labrys.checkers.run.at_rest import AtRest
+from labrys.checkers.status import Status, by_node
 from labrys.control.base.own_errors.watch import report_if_own
 from labrys.control.run.stage import Stage
 from labrys.control.store.files.roles import RoleChange, append_roles
 from labrys.control.store.files.statuses import STATUSES, append_status, read_statuses
 from labrys.control.systems.base import ReportsStatus
+from labrys.control.systems.raft_status import is_built_in
 from labrys.control.systems.roles.stack import parts_of
 
 AGAIN_S: Final = 0.1
 """How soon a new role or term is confirmed, since a leader may not last long."""
 _LAST_TRIES: Final = 20
-_FIELDS: Final = ("role", "term", "state_hash")
+_LAST_TRIES_S: Final = 10.0
+"""At rest, the limits for asking again while no node is behind."""
+_PAUSE_SHARE: Final = 0.1
+"""While a node is behind, each pause is this part of the wait so far."""
+_FIELDS: Final = ("role", "any_term", "state_hash")
 
 
 class StatusWatch:
@@ -65,7 +74,7 @@ class StatusWatch:
 
     def ask_now(self, nodes: Collection[str]) -> None:
         """Ask these nodes before their state changes again, if their answers can be checked."""
-        if self._reported.isdisjoint(("term", "state_hash")):
+        if self._reported.isdisjoint(("any_term", "state_hash")):
             return
         with self._lock:
             self._steps.update(nodes)
@@ -88,7 +97,7 @@ class StatusWatch:
                 report_if_own(error)
                 continue
             # A store that a user has configured need not offer what a built-in method asks for.
-            is_optional = not self._last and part.poll_raft_status.__module__.startswith("labrys.")
+            is_optional = not self._last and is_built_in(part)
             for node, status in statuses.items():
                 if starts[node] == part._labrys_starts[node] and not (status.error and is_optional):
                     found.append(replace(status, time=at_ns, starts=starts[node]))
@@ -106,23 +115,59 @@ class StatusWatch:
                 lane = status.role, status.term, status.commit
                 append_roles(self._run_dir, [RoleChange(status.time, node, *lane, is_asked=True)])
             self._reported.update(name for name in _FIELDS if getattr(status, name) is not None)
-            has_changed = last is None or (last.role, last.term) != (status.role, status.term)
+            has_changed = last is None or (last.role, last.any_term) != (
+                status.role,
+                status.any_term,
+            )
             is_new |= has_changed and status.error is None
             self._last[node], self._is_repeated[node] = status, is_same
         return is_new
 
-    def ask_at_rest(self, give_up: Callable[[], bool]) -> None:
-        """Ask until the terms are confirmed, and the hashes are of the same applied entries."""
-        for _ in range(_LAST_TRIES):
+    def ask_at_rest(
+        self,
+        faults: Sequence[FaultEvent],
+        is_overdue: Callable[[float], bool],
+        give_up: Callable[[], bool],
+    ) -> None:
+        """Wait until every voter has caught up and the members agree, and store the last answers.
+
+        `is_overdue` gets the seconds of that wait so far. For a short time, also ask again to
+        confirm new terms, to get hashes of the same index, and after errors.
+        """
+        stage, began_ns = self._stage, self._stage.clock_ns()
+        known = by_node(read_statuses(self._run_dir))
+        indexes: dict[int, int] = {}
+        """By the number of a part: the index that its nodes have to reach."""
+        for tries in count(1):
             if give_up():
                 return
-            is_new = self._record(statuses := self._ask(self._stage.system.nodes))
-            applied = {each.node: each.applied for each in statuses if each.state_hash is not None}
-            indexes = ({*map(applied.get, part.nodes)} - {None} for part in self.parts)
-            if any(len(each) > 1 for each in indexes):
-                self._stage.sleep(AGAIN_S)
-            elif not is_new:
-                return
+            is_new = self._record(statuses := self._ask(stage.system.nodes))
+            for status in statuses:
+                known.setdefault(status.node, []).append(status)
+            owed: dict[str, int] = {}
+            is_divided = is_unsettled = False
+            for number, part in enumerate(self.parts):
+                its = {node: known[node] for node in part.nodes if node in known}
+                cluster = AtRest(Evidence(faults, statuses=its))
+                if cluster.newest and cluster.newest.applied:
+                    index = indexes.setdefault(number, cluster.newest.applied)
+                    owed |= dict.fromkeys(cluster.behind(index), index)
+                answers = cluster.judged.values()
+                hashed = {each.applied for each in answers if each.state_hash is not None}
+                is_unsettled |= len(hashed) > 1 or any(each.has_raised for each in answers)
+                is_divided |= bool(cluster.dissenting())
+            waited_s = (stage.clock_ns() - began_ns) / 1e9
+            if owed or is_divided:
+                if is_overdue(waited_s):
+                    break
+                stage.sleep(min(max(AGAIN_S, _PAUSE_SHARE * waited_s), _LAST_TRIES_S))
+            elif tries >= _LAST_TRIES or waited_s >= _LAST_TRIES_S or not (is_new or is_unsettled):
+                break
+            elif is_unsettled:
+                stage.sleep(AGAIN_S)
+        for status in statuses:
+            last = replace(status, waited_s=round(waited_s, 3), owed=owed.get(status.node))
+            append_status(self._run_dir, last)
 
 
 def _without_time(status: Status) -> Status:

@@ -54,6 +54,8 @@ LATE_S: Final = 420.0
 skipping before anything is blamed, because a program may count its ticks."""
 _REAL_LIMIT: Final = _Limit(360.0, 0)
 """Outlasts a timeout of five minutes, and the work after it."""
+_CATCH_UP_S: Final = 30.0
+"""The usual limit for a follower to catch up."""
 _POLL_S: Final = 0.2
 _BEFORE_TCP_S: Final = 60.0
 """The time for the last try before a silent connection breaks by itself."""
@@ -90,6 +92,7 @@ class Waiting:
         self._skipped_s = 0.0
         self._began_s = dict.fromkeys(Awaited, 0.0)
         self._announced: set[Awaited] = set()
+        self._has_announced_catch_up = False
         self.failed: dict[Awaited, Wait] = {}
         """The waits that were in vain. They are not repeated."""
         self.is_hasty = False
@@ -166,6 +169,25 @@ class Waiting:
         ending = EndOfWait.INTERRUPTED if self._give_up() else EndOfWait.NEVER
         self._note(awaited, EndOfWait.IN_TIME if is_over else ending, _REAL_LIMIT)
         return is_over
+
+    def is_catch_up_overdue(self, waited_s: float) -> bool:
+        """Whether followers have had enough time to catch up after the recovery.
+
+        A promise of progress is about a majority, so it does not shorten this wait. No time is
+        skipped, because an election could cure the follower.
+        """
+        stated_s = self._healthy_within_s(None)
+        if waited_s < max(stated_s, _CATCH_UP_S):
+            return False
+        if stated_s or self._scenario.spec.system == SIMULATED or self.hurries():
+            return True
+        if not (self._has_announced_catch_up or self._scenario.backend.is_simulated):
+            self._has_announced_catch_up = True
+            self._say(
+                f"waiting up to {duration_text(_REAL_LIMIT.allowed_s)} for all nodes to catch up; "
+                "to fail sooner, set healthy_within_s"
+            )
+        return waited_s >= _REAL_LIMIT.allowed_s
 
     def _healthy_within_s(self, part: ProcessSystem | None) -> float:
         return self._scenario.system.healthy_within_s

@@ -7,6 +7,7 @@ from labrys.checkers.logs.checker import LogPatterns
 from labrys.checkers.long.long_history import LongHistory
 from labrys.checkers.op import NEMESIS, Op
 from labrys.checkers.run import liveness
+from labrys.checkers.status import by_node
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.judging import judge
 from labrys.control.judging.live import Onlooker
@@ -19,6 +20,7 @@ from labrys.control.run.deployment.deployment import Deployment
 from labrys.control.run.deployment.early_crashes import EarlyCrashes
 from labrys.control.run.steps.journal import Journal
 from labrys.control.run.steps.stop import Reason, Stop
+from labrys.control.store.files.statuses import read_statuses
 from labrys.control.store.run_directory import RunDirectory
 from labrys.workloads.promises.workload import PromiseWorkload
 
@@ -53,6 +55,7 @@ class LiveChecks:
                 lambda: Evidence(
                     [*read_ledger(directory.ledger)],
                     standstills=[*standstills],
+                    statuses=by_node(read_statuses(directory.path)),
                     slow_files=slow_times(self._marks),
                 ),
             )

@@ -6,8 +6,9 @@ from typing import Final
 
 from labrys.checkers.history import MAIN
 from labrys.checkers.op import Op, OpType
+from labrys.checkers.support.fault_effects import COMMAND
 from labrys.control.clients.router import Router
-from labrys.control.clients.spacing import Spaced
+from labrys.control.clients.spacing import Spaced, Spacing
 from labrys.control.judging.rules.remarks import Awaited
 from labrys.control.nemesis.events import commands
 from labrys.control.nemesis.timing.owed import (
@@ -167,15 +168,24 @@ class MainPhase:
         )
         both = scenario.timing.generator(scenario, self._deployment.nemesis, progress)
         if scenario.progress_within_s and not spec.is_listed:
-            timeout_ns, limit_ns = round(spec.op_timeout * 1e9), scenario.progress_within_s * 1e9
-            after_ns = max(timeout_ns, round(limit_ns) - 2 * timeout_ns)
-            both = Spaced(both, self._recording.is_write, timeout_ns, after_ns)
+            limits_ns = round(spec.op_timeout * 1e9), round(scenario.progress_within_s * 1e9)
+            both = Spaced(
+                both, Spacing(self._recording.is_write, *limits_ns, self._may_hold_faults)
+            )
         if (owed := self._owed()) is not None:
             rest = partial(Overtime, length_ns=0) if spec.regression else None
             return WithOwedFaults(both, owed, rest)
         if spec.regression:
             return Overtime(both, round(spec.time_limit * 1e9))
         return generator.time_limit(spec.time_limit, both)
+
+    def _may_hold_faults(self) -> bool:
+        """Whether no fault is active, in a schedule that labrys has drawn.
+
+        Listed faults keep their times, and rounds and moves wait for the cluster by themselves.
+        """
+        are_commands = (each.planned.plan.get(COMMAND) for each in self._deployment.nemesis.active)
+        return type(self._scenario.timing) is FixedTimes and all(are_commands)
 
     def _owed(self) -> Owed | None:
         """Return what the time limit has to wait for, if the faults have fixed times.

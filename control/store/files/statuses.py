@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 
@@ -16,7 +16,9 @@ STATUSES: Final = "status.jsonl"
 def append_status(run_dir: Path, status: Status) -> None:
     """Add a line to the file, unless the disk is full."""
     texts = {name: getattr(status, name) for name in ("role", "state_hash", "error")}
-    safe = {name: masked(text) for name, text in texts.items() if text}
+    safe: dict[str, Any] = {name: masked(text) for name, text in texts.items() if text}
+    if status.members:
+        safe["members"] = {masked(name): votes for name, votes in status.members.items()}
     append_sample(run_dir / STATUSES, msgspec.structs.replace(status, **safe))
 
 

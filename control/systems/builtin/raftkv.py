@@ -17,7 +17,7 @@ from labrys.checkers.checker import Checker
 from labrys.checkers.logs.checker import LogPatterns
 from labrys.checkers.run.agreement import Agreement
 from labrys.checkers.run.raft_log import RaftLog
-from labrys.checkers.run.raft_rules import LEADER
+from labrys.checkers.status import LEADER
 from labrys.control.base.choices import check_choice
 from labrys.control.environments.base import Environment, check, on_nodes
 from labrys.control.errors import ClusterError, UsageError

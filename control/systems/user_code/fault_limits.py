@@ -25,6 +25,11 @@ def acts_on_processes(fault: type, system: type) -> bool:
     return not members_used_by(fault, system).isdisjoint((*_OF_PROCESSES, "pid"))
 
 
+def erases_data(fault: type, system: type) -> bool:
+    """Whether the code of a fault uses the system's `lose_data` or `make_newcomer`."""
+    return not members_used_by(fault, system).isdisjoint(("lose_data", "make_newcomer"))
+
+
 def is_command(fault: type, system: type) -> bool:
     """Whether a fault looks like a maintenance command: it has no undo, and stops no process."""
     has_undo = getattr(fault, "undo", None) is not Fault.undo

@@ -9,8 +9,10 @@ from tests.checkers.played_run import NODES, SECOND, Played, is_read
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import History
 from labrys.checkers.logs.marks import STARTED
+from labrys.checkers.run.errors import as_refusal
 from labrys.checkers.run.facts.timeline import Traffic
 from labrys.checkers.run.liveness import Liveness, NotRecovered
+from labrys.checkers.status import Status
 from labrys.checkers.verdict import Cause, Verdict
 
 
@@ -54,9 +56,9 @@ def test_reads_that_work_hide_no_stall_of_the_writes():
     [
         [("kill", ["n2", "n3"], 1, 13)],
         [("kill", ["n2"], 1, 13), ("pause", ["n3"], 1, 13)],
-        [("kill", ["n2"], 1, 7), ("kill", ["n3"], 7, 13)],
         [("kill", ["n1"], 1, 13)],  # only the clients of the dead node tried
-        [("membership", ["n3"], 1, 13)],
+        [("membership", ["n3"], 1, 13), ("kill", ["n2"], 1, 13)],
+        [("upgrade", ["n2", "n3"], 1, 13)],
         [("corrupt", ["n2"], 0, 0.5), ("kill", ["n3"], 1, 13)],
     ],
 )
@@ -102,6 +104,128 @@ def test_a_node_is_in_the_majority_again_once_its_excuse_has_ended(cure, is_back
         run.op("write", "n2") if cure == "write" else run.fault("kill", ["n2"], 0.6, 0.7)
     result = judged(run.fault("kill", ["n3"], 1, 26), progress_within_s=10)
     assert result.verdict is (Verdict.INVALID if is_back else Verdict.VALID)
+
+
+@pytest.mark.parametrize("kind", ["disk", "clock"])
+@pytest.mark.parametrize("shown_by", ["a write", "its status"])
+@pytest.mark.parametrize(("second", "verdict"), [(5, Verdict.VALID), (15, Verdict.INVALID)])
+def test_an_excuse_ends_when_the_node_works_long_after_the_repair(kind, shown_by, second, verdict):
+    run, errors = Played(), {"n1": {"failed": 1, "lives": [1, 1], "age_ms": 500}}
+    plan = {"mode": "error"} if kind == "disk" else {"mode": "jump", "jump_ms": 60_000}
+    run.fault(kind, ["n1"], 0, 0.5, plan=plan, observed=errors).now = second * SECOND
+    run.op("write", "n1" if shown_by == "a write" else "n2")
+    applied = [Status(1, (second + n) * SECOND, "n1", applied=5 + n) for n in (0, 1)]
+    run.fault("kill", ["n3"], 20, 40).now = 20 * SECOND
+    for _ in range(60):
+        run.op("write", "n1", error="busy").op("write", "n2", error="busy")
+    checker = Liveness(NODES, Traffic(is_read), progress_within_s=10)
+    statuses = {"n1": applied} if shown_by == "its status" else {}
+    assert run.judged(checker, statuses=statuses).verdict is verdict
+
+
+@pytest.mark.parametrize("kind", ["membership", "upgrade"])
+def test_a_change_of_one_node_excuses_no_stall_of_the_others(kind):
+    run = stalled().fault(kind, ["n3"], 1, 13)
+    assert judged(run, progress_within_s=10).verdict is Verdict.INVALID
+
+
+def test_a_limit_is_not_kept_if_faults_take_turns_at_a_minority():
+    run = stalled().fault("kill", ["n2"], 1, 7).fault("kill", ["n3"], 7, 13)
+    result = judged(run, progress_within_s=10)
+    assert (result.verdict, result.cause) == (Verdict.UNKNOWN, Cause.INCOMPLETE)
+    assert "--fault-quiet" in result.hint
+    assert judged(run, progress_within_s=13).verdict is Verdict.VALID
+
+
+@pytest.mark.parametrize("reported", ["roles", "members"])
+@pytest.mark.parametrize(
+    ("killed", "verdict"), [(["n2", "n3"], Verdict.VALID), (["n3", "n4", "n5"], Verdict.INVALID)]
+)
+def test_only_voters_make_a_majority(reported, killed, verdict):
+    nodes = (*NODES, "n4", "n5")
+    votes = {node: node in NODES for node in nodes}
+    statuses = {
+        node: [
+            Status(1, 0, node, role="follower", members=votes)
+            if reported == "members"
+            else Status(1, 0, node, role="follower" if votes[node] else "learner")
+        ]
+        for node in nodes
+    }
+    checker = Liveness(nodes, Traffic(is_read), progress_within_s=10)
+    run = stalled().fault("kill", killed, 1, 13)
+    assert run.judged(checker, statuses=statuses).verdict is verdict
+
+
+@pytest.mark.parametrize(("applied", "verdict"), [(3, Verdict.VALID), (9, Verdict.INVALID)])
+def test_an_emptied_node_counts_once_it_has_caught_up(applied, verdict):
+    run = stalled().fault("new-disk", ["n2"], 0.1, 0.5, plan={"forgets": True})
+    statuses = {
+        "n1": [Status(1, 0, "n1", applied=9)],
+        "n2": [Status(1, SECOND, "n2", applied=applied)],
+    }
+    checker = Liveness(NODES, Traffic(is_read), progress_within_s=10)
+    assert run.fault("kill", ["n3"], 1, 13).judged(checker, statuses=statuses).verdict is verdict
+
+
+@pytest.mark.parametrize(
+    ("kind", "leader", "verdict"),
+    [("answers", "n3", "valid"), ("answers", "n1", "invalid"), ("pause", "n3", "invalid")],
+)
+def test_a_leader_whose_responses_are_held_need_not_be_replaced(kind, leader, verdict):
+    checker = Liveness(NODES, Traffic(is_read), progress_within_s=10)
+    run = stalled().fault(kind, ["n3"], 1, 13)
+    assert run.judged(checker, leaders={1: leader}).verdict == verdict
+
+
+@pytest.mark.parametrize("code", ["busy", "conflict", "mismatch", "not-found", "held", "dropped"])
+@pytest.mark.parametrize("of_cas", ["mismatch", ["dropped", as_refusal("")]])
+def test_no_refusal_hides_the_failed_writes_around_it(code, of_cas):
+    def verdict(error):
+        run = Played()
+        for _ in range(60):
+            run.op("write", error=error).op("cas", error=of_cas)
+        return judged(run, progress_within_s=10).verdict
+
+    assert (verdict(code), verdict(None)) == (Verdict.INVALID, Verdict.VALID)
+
+
+@pytest.mark.parametrize(("f", "code"), [("cas", "mismatch"), ("add", "held")])
+def test_refusals_that_the_data_explains_are_no_stall(f, code):
+    run = Played()
+    for _ in range(120):
+        run.op(f, error=code)
+    assert judged(run, progress_within_s=10).verdict is Verdict.VALID
+
+
+@pytest.mark.parametrize(("failing", "verdict"), [(NODES, "invalid"), (NODES[1:], "valid")])
+def test_writes_that_work_hide_no_stall_of_the_reads(failing, verdict):
+    run = Played()
+    for node in NODES * 25:
+        run.op("write", node).op("read", node, error="busy" if node in failing else None)
+    result = judged(run, progress_within_s=10)
+    assert result.verdict == verdict
+    assert result.summary.startswith("no read succeeded") is (verdict == "invalid")
+
+
+@pytest.mark.parametrize("seed", range(60))
+def test_a_gap_without_writes_that_no_fault_explains_is_never_valid(seed):
+    """The faults always leave a majority, and never hit the node that gets the first request."""
+    rng, run = random.Random(seed), Played()
+    nodes = [f"n{number}" for number in range(1, rng.choice([3, 5, 7]) + 1)]
+    times = sorted(rng.uniform(0, 12) for _ in range(2 * rng.randrange(5)))
+    for from_s, until_s in zip(times[::2], times[1::2], strict=True):
+        targets = rng.sample(nodes[1:], rng.randint(1, len(nodes) // 2))
+        run.fault(rng.choice(["kill", "pause", "membership", "upgrade"]), targets, from_s, until_s)
+    codes = rng.sample(["not-leader", "timeout", "conflict", "mismatch", "read-only"], 2)
+    while run.now < 13 * SECOND:
+        run.op("write", error=rng.choice(codes))
+        for _ in range(rng.randrange(4)):
+            f, error = rng.choice([("read", None), ("cas", "mismatch"), ("write", codes[0])])
+            run.op(f, rng.choice(nodes), error=error)
+    traffic = Traffic(is_read, followers_refuse=rng.random() < 0.5, client_nodes=nodes)
+    result = run.op("write").judged(Liveness(nodes, traffic, progress_within_s=10))
+    assert result.verdict is not Verdict.VALID
 
 
 def test_progress_is_promised_only_beside_a_majority_of_every_role():

@@ -9,6 +9,8 @@ from labrys.checkers.run.raft_status import RaftStatus
 from labrys.checkers.status import Status
 
 SILENT = {"error": "no answer"}
+REFUSED = {"error": "ConnectionRefusedError"}
+MISTAKE = {"error": "KeyError: 'commit'", "is_mistake": True}
 FORGETS = FaultEvent(
     id=1, stage=FaultStage.PLANNED, kind="corrupt", time=0, targets=("n1",), plan={"forgets": True}
 )
@@ -56,6 +58,14 @@ CASES = {
     "only roles, and no leader is attached": ("valid", [{"role": "follower"}], [{"commit": 1}]),
     "only roles, in other words": ("unknown", [{"role": "primary"}], [{"role": "follower"}]),
     "terms, but never a leader": ("unknown", follows(2), follows(2)),
+    "two ballots of a term": ("valid", leads(None, ballot=(1, 1)), leads(None, ballot=(1, 3))),
+    "two leaders of a ballot": ("two-leaders", *[leads(None, ballot=(1, 2**64 - 1))] * 2),
+    "a ballot falls": ("term-fell", leads(None, ballot=(2, 1)) + leads(None, ballot=(1, 9))),
+    "a mistake on one node": ("unknown", leads(2), [MISTAKE] * 6 + follows(2)),
+    "an incomplete answer of a new node": ("valid", leads(2), [MISTAKE] * 2 + follows(2)),
+    "a node is away for long": ("valid", leads(2), [REFUSED] * 6 + follows(2)),
+    "an error at rest": ("unknown", leads(2), [*follows(2), REFUSED | {"waited_s": 2}]),
+    "a node without a status": ("valid", leads(2), [SILENT | {"waited_s": 2}]),
 }
 
 
@@ -69,6 +79,17 @@ def test_a_verdict(case):
 def test_a_node_whose_disk_a_fault_has_erased_may_forget_its_term():
     _, *nodes = CASES["a leader forgets its term"]
     assert judged(*nodes, faults=[FORGETS]).verdict == "valid"
+
+
+def test_a_mistake_is_named_unless_a_fault_accounts_for_it():
+    _, *nodes = CASES["a mistake on one node"]
+    assert judged(*nodes).summary == "the status of n2 was not checked: KeyError: 'commit'"
+    kill = FaultEvent(id=1, stage=FaultStage.PLANNED, kind="kill", time=0, targets=("n1",))
+    assert judged(*nodes, faults=[kill]).verdict == "valid"
+
+
+def test_two_leaders_get_a_hint_about_ballots():
+    assert "[term, node id]" in judged(leads(2), leads(2)).hint
 
 
 def test_a_finding_says_when_each_node_was_asked():

@@ -1,5 +1,6 @@
 """Outages, recoveries, failovers and timeouts."""
 
+import operator
 import random
 
 import pytest
@@ -182,11 +183,16 @@ def test_sets_of_times_agree_with_sets_of_numbers():
         assert Times(one).length_ns == len(numbers(one))
 
 
-def ticks_without_service(requests, end_ns):
-    """The oracle looks for the end of each wait among all later requests."""
+def ticks_without_service(requests, end_ns, ends=operator.ge):
+    """The oracle looks for the end of each wait among all later requests.
+
+    `ends` says whether a response ends a wait, given whether each is of a write.
+    """
     ticks = set()
     for place, (sent_ns, _, is_write) in enumerate(requests):
-        served = [(sent, at) for sent, at, wrote in requests[place:] if at and wrote >= is_write]
+        served = [
+            (sent, at) for sent, at, wrote in requests[place:] if at and ends(wrote, is_write)
+        ]
         failing_ns, until_ns = map(min, zip(*served, (end_ns, end_ns), strict=True))
         has_failed = failing_ns - sent_ns >= waits.FAILED_MIN_NS
         if has_failed or until_ns - sent_ns >= waits.SLOW_MIN_NS:
@@ -205,6 +211,17 @@ def test_waits_agree_with_their_definition():
             end = Op(outcome, 0, f, time=served_ns or sent_ns)
             found.see(Operation(Op(OpType.INVOKE, 0, f, time=sent_ns), end))
         found.end_ns = 80 * TICK_NS
-        spans = found.finish()
-        ticks = [tick for each in spans for tick in range(each.start_ns, each.end_ns, TICK_NS)]
+        every = ticks_of(found.finish())
+        ticks = ticks_of(waits.joined(found.reads.overlapping + found.writes.overlapping))
         assert ticks == sorted(ticks_without_service(requests, 80 * TICK_NS)), seed
+        without_reads = ticks_without_service(requests, 80 * TICK_NS, ends=operator.eq)
+        assert {*ticks} <= {*every} <= {*ticks} | without_reads, seed
+
+
+def ticks_of(spans):
+    return [tick for each in spans for tick in range(each.start_ns, each.end_ns, TICK_NS)]
+
+
+def test_reads_have_outages_too():
+    data = measured(lambda at_s, node, f: f == "read" and 4 <= at_s < 16, error_s=0.001)
+    assert data["longest_outage_s"] == pytest.approx(12, abs=0.1)

@@ -169,3 +169,12 @@ def test_heal_undoes_what_a_dead_run_left_on_hosts(file: Path, tmp_path: Path) -
         ledger.record(2, FaultStage.PLANNED, "clear-cache")
     undo_own(run, env)("n1")
     assert not cleared.exists()
+
+
+@pytest.mark.parametrize("method", ["lose_data", "stop"])
+def test_the_plan_says_whether_a_fault_erases_data(file: Path, method: str) -> None:
+    fault = f"class Own(Fault):\n    def apply(self, node): self.system.{method}(node)\n"
+    file.write_text(FILE + fault)
+    env = FakeEnvironment(FIVE)
+    (own,) = build_packages(["own"], env, FakeSystem(FIVE), packages_for(str(file)))
+    assert own.settle(own.plan(0, "seed")).plan.get("forgets", False) is (method == "lose_data")

@@ -35,8 +35,8 @@ def terms(folder, node):
 
 
 def test_a_run_that_is_too_short_for_two_polls_still_confirms_its_terms(tmp_path):
-    watch(Nodes(), tmp_path).ask_at_rest(lambda: False)
-    assert terms(tmp_path, "n1") == [1, 1]
+    watch(Nodes(), tmp_path).ask_at_rest([], lambda waited_s: True, lambda: False)
+    assert terms(tmp_path, "n1") == [1, 1, 1]
 
 
 def test_a_slow_poll_does_not_follow_the_answers_that_have_overtaken_it(tmp_path):
