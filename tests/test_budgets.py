@@ -17,9 +17,10 @@ SHARDS = {
     tier.lower(): int(count)
     for tier, count in re.findall(r"(?m)^(\w+)_SHARDS *:= (\d+)", (ROOT / "Makefile").read_text())
 }
-BUDGETS = {"test": 135, "gate": 1000, "integration": 1000, "nightly": 1000}
+BUDGETS = {"test": 110, "gate": 950, "integration": 950, "nightly": 850}
 """The weight that a tier, or each of its shards, may have. On two cores, a unit of weight takes
-about half a second, and up to 0.8 s on a slow machine."""
+about 0.6 s, and 0.8 s with the fewer workers of `make nightly`. The rest of each time limit is for
+installation, collection and slower machines."""
 ADVICE = {
     "test": "Remove a `smoke` mark, or move slow cases to the gate with `make test RECORD=1`",
     "gate": "Take cases out of tests/gate.txt; `make integration` still runs them",
