@@ -115,10 +115,8 @@ class StatusWatch:
                 lane = status.role, status.term, status.commit
                 append_roles(self._run_dir, [RoleChange(status.time, node, *lane, is_asked=True)])
             self._reported.update(name for name in _FIELDS if getattr(status, name) is not None)
-            has_changed = last is None or (last.role, last.any_term) != (
-                status.role,
-                status.any_term,
-            )
+            claim = status.role, status.any_term
+            has_changed = last is None or (last.role, last.any_term) != claim
             is_new |= has_changed and status.error is None
             self._last[node], self._is_repeated[node] = status, is_same
         return is_new
