@@ -6,7 +6,7 @@ wait is not observed: labrys sent nothing, stood still, or asked only followers.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from labrys.checkers.checker import Evidence
@@ -70,8 +70,8 @@ class Timeline:
         self.reads, self.writes = Waits(kept_from_ns), Waits(kept_from_ns)
         self._failed_reads = Waits(kept_from_ns)
         """Only a read ends these waits, while any response ends those in `reads`."""
-        self.only_reads: list[Wait] = []
-        """After `finish`: the single waits in which reads failed although others were served."""
+        self.unread: list[Wait] = []
+        """After `finish`: the single waits in which all reads failed, whatever else was served."""
         self.spans = spans_of(evidence.faults)
         self.standstills = Times(evidence.standstills)
         self.end_ns = self.last_sent_ns = 0
@@ -134,20 +134,9 @@ class Timeline:
         """End the waits, and return them in order, joined where they overlap."""
         for each in (self.reads, self.writes, self._failed_reads):
             each.finish(self.end_ns)
-        waits = self.reads.overlapping + self.writes.overlapping
-        waited = Times((wait.start_ns, wait.end_ns) for wait in waits)
-
-        def is_of_reads_alone(wait: Wait) -> bool:
-            tries = wait.tries.values()
-            failing = Times((each.first_ns, each.last_ns) for each in tries)
-            return (
-                sum(each.requests for each in tries) >= _READS_MIN
-                and self._needed(wait) <= {each.node for each in tries}
-                and failing.without(waited).length_ns > REACH_NS
-            )
-
-        self.only_reads = [*filter(is_of_reads_alone, self._failed_reads.single)]
-        return joined([*waits, *filter(is_of_reads_alone, self._failed_reads.overlapping)])
+        self.unread = [*self._read_outages(self._failed_reads.single)]
+        unread = self._read_outages(self._failed_reads.overlapping)
+        return joined([*self.reads.overlapping, *self.writes.overlapping, *unread])
 
     def unserved(self, wait: Wait) -> Unserved:
         """Return when the clients went without service during a wait."""
@@ -166,6 +155,19 @@ class Timeline:
             tries = [each._replace(until_ns=each.last_ns) for each in tries]
         suspected = Times([asked.extent] if asked else ()).within(self._watched(wait))
         return self._unserved(wait, tries, needed, 0)._replace(suspected=suspected)
+
+    def _read_outages(self, waits: Iterable[Wait]) -> Iterator[Wait]:
+        """Yield the waits in which reads kept failing on every node, each up to its last read."""
+        for wait in waits:
+            tries = wait.tries.values()
+            shown = Wait(wait.start_ns, max(each.last_ns for each in tries))
+            shown.tries = wait.tries
+            if (
+                shown.end_ns - shown.start_ns > REACH_NS
+                and sum(each.requests for each in tries) >= _READS_MIN
+                and self._needed(shown) <= {each.node for each in tries}
+            ):
+                yield shown
 
     def _tried(self, invoke: Op, end: Op | None, *, is_served: bool) -> Tries:
         sent_ns, traffic = invoke.time, self._traffic
