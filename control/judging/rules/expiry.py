@@ -139,13 +139,19 @@ def _reads_of_unwritten_values(history: History) -> Iterator[int]:
     A missing value may look like an empty one.
     """
     for operations in history.operations_by_key().values():
-        if all(one.f in ("read", "write", "cas", "delete") for one in operations):
+        if all(_is_of_register(one.invoke) for one in operations):
             updates = (one.invoke for one in operations if one.f in ("write", "cas"))
             written = {json_text(op.value[-1] if op.f == "cas" else op.value) for op in updates}
             for one in operations:
                 is_read = one.f == "read" and one.is_ok and bool(one.value)
                 if is_read and json_text(one.value) not in written:
                     yield one.call
+
+
+def _is_of_register(invoke: Op) -> bool:
+    """A user's workload may have a `cas` of another form than `[expected, new]`."""
+    is_pair = isinstance(invoke.value, list | tuple) and len(invoke.value) == 2
+    return invoke.f in ("read", "write", "delete") or (invoke.f == "cas" and is_pair)
 
 
 def _keys_of_stuck_jobs(history: History, promise: Promise | None, late: _Late) -> set[str | None]:

@@ -25,6 +25,7 @@ from labrys.checkers.support.reads import is_of_run
 from labrys.checkers.verdict import CheckResult, Finding, Verdict
 from labrys.control.judging import judge
 from labrys.control.judging.rules.causes import hint_at_cache
+from labrys.control.judging.rules.expiry import _reads_of_unwritten_values
 from labrys.control.judging.rules.order import EXPLANATIONS
 from labrys.control.judging.rules.remarks import LOG, Awaited, EndOfWait, Remark, Wait
 from labrys.control.scenario.resolve import resolve
@@ -151,6 +152,12 @@ def test_an_expiry_explains_a_missing_value_but_not_an_invented_one(value, found
     results = scripted(run.op("read", value=value), spec)
     failed = (check for check in results.values() if check.verdict is Verdict.INVALID)
     assert [finding.kind for check in failed for finding in check.findings] == found
+
+
+@pytest.mark.parametrize(("value", "count"), [([1, 2], 1), ([1, 3], 0), ({"to": 2}, 0), (None, 0)])
+def test_only_a_cas_of_the_usual_form_shows_what_was_written(value, count):
+    run = Played().op("cas", value=value).op("read", value=3)
+    assert len([*_reads_of_unwritten_values(history_of(run))]) == count
 
 
 @pytest.mark.parametrize(("refusals", "found"), [(0, []), (30, ["stall"])])
