@@ -1,7 +1,9 @@
 """The roster of a cluster: who votes, who leads and who has lost data, at each moment of a run."""
 
+from bisect import bisect_right
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import pairwise
+from operator import attrgetter
 from typing import Final
 
 from labrys.checkers.checker import Evidence
@@ -92,6 +94,5 @@ class Roster:
     def _during(self, node: str, during: Interval) -> list[Status]:
         """Return the answers of a time, with the last one before it and the first one after it."""
         answers = self._answers.get(node, [])
-        before = sum(status.time <= during[0] for status in answers)
-        until = sum(status.time <= during[1] for status in answers)
+        before, until = (bisect_right(answers, at_ns, key=attrgetter("time")) for at_ns in during)
         return answers[max(before - 1, 0) : until + 1]
