@@ -69,6 +69,8 @@ class Evidence(msgspec.Struct, frozen=True):
     """By node: what `poll_raft_status` has returned, in order."""
     slow_files: Sequence[tuple[int, int]] = ()
     """The times in which a move slowed down the file operations of the nodes."""
+    voters: Sequence[tuple[int, Sequence[str]]] = ()
+    """Each new result of the system's `members`, with its time."""
 
 
 class Checker(Protocol):

@@ -64,7 +64,7 @@ COMPARED: Final = ARGUED | _REFUSABLE
 """Functions whose ok can say that something else happened than was asked for, or nothing."""
 _ACCUMULATING: Final = frozenset({"add", "append"})
 """Those whose answer is often the new total, or length."""
-OK, FAIL, INFO = OpType.OK, OpType.FAIL, OpType.INFO
+INVOKE, OK, FAIL, INFO = OpType.INVOKE, OpType.OK, OpType.FAIL, OpType.INFO
 """Looking up a member of an enum is slow, and every checker asks these of every operation."""
 
 

@@ -1,6 +1,6 @@
 """What a Raft node has answered when it was asked for its status."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Final, Literal, TypeAlias
 
 import msgspec
@@ -38,6 +38,8 @@ class Status(msgspec.Struct, frozen=True, omit_defaults=True):
     """On the last answer of a run that has recovered: how long labrys waited for the nodes."""
     owed: int | None = None
     """On that answer: the index that the node has not reached in this time."""
+    group: str | None = None
+    """The Raft group, if the node reports several. Each of them has lines of its own."""
 
     @property
     def any_term(self) -> Term | None:
@@ -52,6 +54,7 @@ class Status(msgspec.Struct, frozen=True, omit_defaults=True):
     def in_words(self) -> str:
         """Return the fields that the node has reported."""
         fields = {
+            "group": self.group,
             "term": [*self.ballot] if self.ballot else self.term,
             "commit": self.commit,
             "applied": self.applied,
@@ -82,4 +85,16 @@ def by_node(statuses: Iterable[Status]) -> dict[str, list[Status]]:
     found: dict[str, list[Status]] = {}
     for status in statuses:
         found.setdefault(status.node, []).append(status)
+    return found
+
+
+def by_group(statuses: Mapping[str, Sequence[Status]]) -> dict[str | None, dict[str, list[Status]]]:
+    """Return the answers of each node in each Raft group. The only group of a store is None."""
+    found: dict[str | None, dict[str, list[Status]]] = {}
+    for node, its in statuses.items():
+        for status in its:
+            found.setdefault(status.group, {}).setdefault(node, []).append(status)
+    nameless = (status for its in found.get(None, {}).values() for status in its)
+    if len(found) > 1 and all(status.error is not None for status in nameless):
+        found.pop(None, None)  # These nodes had not named their groups yet.
     return found

@@ -44,6 +44,10 @@ class NotHealthyError(ClusterError):
         self.logs = logs
 
 
+class HangingMethodError(ClusterError):
+    """A method of the user's system has not returned in time."""
+
+
 class RefusedUndoError(ClusterError):
     """An undo that the database itself has to carry out, and did not."""
 

@@ -23,7 +23,7 @@ _APPLYING: Final = frozenset(
 
 
 class AtRest:
-    """The latest answers of one cluster's nodes."""
+    """The latest answers of the nodes of one Raft group."""
 
     def __init__(self, evidence: Evidence) -> None:
         self._statuses = statuses = evidence.statuses
@@ -33,13 +33,15 @@ class AtRest:
         self.judged = {
             node: status
             for node, status in last.items()
-            if not any(start_ns <= now_ns < end_ns for start_ns, end_ns in roster.unfit(node))
+            if not any(start_ns <= now_ns < end_ns for start_ns, end_ns in roster.excused(node))
         }
         """The last answer of each node that no fault excuses."""
         answers = [status for status in self.judged.values() if status.error is None]
         leaders = [status for status in answers if status.role == LEADER]
-        if len(leaders) > 1 and all(status.any_term is None for status in leaders):
-            answers = []  # They may be the leaders of several Raft groups.
+        self._has_rivals = len(leaders) > 1 and all(each.any_term is None for each in leaders)
+        """Whether several nodes lead. They may belong to different groups, and are not compared."""
+        if self._has_rivals:
+            answers = []
         self.newest = max(answers, key=_progress, default=None)
         """The answer that the others are compared with."""
         members = self.newest and self.newest.members
@@ -90,6 +92,8 @@ class AtRest:
 
     def remarks(self) -> Iterator[str]:
         """Yield what the last answers show, if they have no findings."""
+        if self._has_rivals:
+            yield "not checked whether the nodes catch up, because several lead without a term"
         if self.newest is None or self.newest.waited_s is None or self.newest.applied is None:
             return
         checked = [status for status in self._voters if status.applied is not None]

@@ -53,7 +53,7 @@ class RaftRules:
         self._commit: dict[str, tuple[int, Statement]] = {}
         self._states: dict[int, tuple[str, Statement]] = {}
         """By index: the hash that was named first."""
-        self._findings: list[Finding] = []
+        self.findings: list[Finding] = []
         self.leaders: dict[Term, dict[str, Fact]] = {}
         """By term: who said it leads, and where."""
         self.terms: set[Term] = set()
@@ -125,7 +125,7 @@ class RaftRules:
     def add(self, kind: str, message: str, said: Statement, proof: list[Fact], **data: Any) -> None:
         """Add a finding; `message` says in a sentence what is wrong."""
         data = {"anomaly": kind, "proof": proof, "node": said.node, **said.place(), **data}
-        self._findings.append(Finding(message, data=data))
+        self.findings.append(Finding(message, data=data))
 
     def data(self) -> dict[str, Any]:
         """Return how much has been checked."""
@@ -137,24 +137,29 @@ class RaftRules:
             "states": len(self._states),
         }
 
-    def broken(self, others: Iterable[Finding] = ()) -> CheckResult | None:
-        """Return the result, if a rule is broken or there are other findings."""
-        if not (findings := [*self._findings, *others]):
-            return None
-        kinds = dict.fromkeys(finding.data["anomaly"] for finding in findings)
-        alone = findings[0].data.get("promise")
-        told = alone if alone and len(findings) == 1 else ", ".join(kinds)
-        return CheckResult(
-            Verdict.INVALID,
-            f"{counted(len(findings), 'broken invariant')}: {told}",
-            findings=tuple(_one_of_each_first(findings)[:_TOLD_MAX]),
-            data=self.data(),
-        )
+    def broken(self) -> CheckResult | None:
+        """Return the result, if a rule is broken."""
+        return violation(self.findings, self.data())
 
     def leaders_in_words(self) -> str:
         """Return that no term had two leaders."""
         terms = len(self.leaders)
         return f"one leader in {'the only term' if terms == 1 else f'each of {terms} terms'}"
+
+
+def violation(findings: Sequence[Finding], data: dict[str, Any]) -> CheckResult | None:
+    """Return the result for these broken rules, if there are any."""
+    if not findings:
+        return None
+    kinds = dict.fromkeys(finding.data["anomaly"] for finding in findings)
+    alone = findings[0].data.get("promise")
+    told = alone if alone and len(findings) == 1 else ", ".join(kinds)
+    return CheckResult(
+        Verdict.INVALID,
+        f"{counted(len(findings), 'broken invariant')}: {told}",
+        findings=tuple(_one_of_each_first(findings)[:_TOLD_MAX]),
+        data=data,
+    )
 
 
 def _one_of_each_first(findings: Iterable[Finding]) -> list[Finding]:

@@ -5,9 +5,9 @@ before an election with the term after it. A pair therefore counts only if two a
 it. The commit index is not judged: it may fall after a restart, which can pass unnoticed.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import pairwise
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, TypeVar
 
 from msgspec.structs import replace
 
@@ -20,13 +20,17 @@ from labrys.checkers.run.at_rest import AtRest
 from labrys.checkers.run.facts.fault_spans import spans_of
 from labrys.checkers.run.facts.roster import Roster
 from labrys.checkers.run.facts.times import Times
-from labrys.checkers.run.raft_rules import RaftRules
-from labrys.checkers.status import LEADER, Status, term_order
+from labrys.checkers.run.raft_rules import RaftRules, violation
+from labrys.checkers.status import LEADER, Status, by_group, term_order
 from labrys.checkers.support.fault_effects import without_commands
 from labrys.checkers.support.reads import reads_run
-from labrys.checkers.verdict import Cause, CheckResult, Verdict
+from labrys.checkers.text import counted
+from labrys.checkers.verdict import Cause, CheckResult, Finding, Verdict
+
+_T = TypeVar("_T")
 
 HOOK: Final = "poll_raft_status"
+_GROUPS_TOLD: Final = 3
 _MISTAKEN_NS: Final = 5 * 10**9
 """A node that has only just started may give an incomplete answer, so a mistake has to last."""
 _HINTS: Final = {
@@ -58,25 +62,33 @@ class RaftStatus:
 
     name = "raft-status"
 
+    def __init__(self, forgetting_logs: Sequence[str] = ()) -> None:
+        """With `forgetting_logs`, a node says that it has erased its term on purpose."""
+        self._forgetting_logs = forgetting_logs
+
     def check(self, history: History, evidence: Evidence) -> CheckResult:
         """Read the statuses of `evidence`."""
-        rules = RaftRules(evidence.faults, is_early=True, is_alone=len(evidence.statuses) == 1)
-        for statuses in evidence.statuses.values():
-            _read(statuses, rules)
-        every = [status for statuses in evidence.statuses.values() for status in statuses]
-        at_rest = AtRest(evidence)
-        if result := rules.broken(at_rest.findings()):
+        forgetting = {
+            node
+            for words in self._forgetting_logs
+            for node, log in evidence.logs.items()
+            if any(words in line for line in log)
+        }
+        groups = {
+            name: _Group(replace(evidence, statuses=statuses), forgetting)
+            for name, statuses in by_group(evidence.statuses).items()
+        }
+        data = {name: group.rules.data() for name, group in groups.items()}
+        data_of_all = data[None] if [*data] == [None] else {"groups": _named(data)}
+        findings = [_in_group(name, it) for name, group in groups.items() for it in group.findings]
+        if result := violation(findings, data_of_all):
             return replace(result, hint=_HINTS.get(result.findings[0].data["anomaly"]))
-        if result := _unusable(every, [*_failures(evidence, at_rest)]):
+        every = [status for statuses in evidence.statuses.values() for status in statuses]
+        if result := _unusable(every, [*_failures(evidence)]):
             return result
-        told = [rules.leaders_in_words()] * bool(rules.leaders)
-        told += ["no term went back"] * bool(rules.terms)
-        told += [f"state hashes agree ({rules.compared} checked)"] * bool(rules.compared)
-        if not told and all(each.any_term is None and each.state_hash is None for each in every):
-            told = ["the status has no term and no state hash to check"]
-        if told:
-            summary = "; ".join([*told, *at_rest.remarks()])
-            return CheckResult(Verdict.VALID, summary, data=rules.data())
+        summaries = {name: group.summary for name, group in groups.items()}
+        if any(summaries.values()):
+            return CheckResult(Verdict.VALID, _joined(summaries), data=data_of_all)
         return CheckResult(
             Verdict.UNKNOWN,
             "no node repeated its term, and no two had a state hash at the same index",
@@ -85,7 +97,47 @@ class RaftStatus:
         )
 
 
-def _read(statuses: Sequence[Status], rules: RaftRules) -> None:
+class _Group:
+    """What the answers of one Raft group show."""
+
+    def __init__(self, evidence: Evidence, forgetting: Collection[str]) -> None:
+        statuses, at_rest = evidence.statuses, AtRest(evidence)
+        self.rules = rules = RaftRules(evidence.faults, is_early=True, is_alone=len(statuses) == 1)
+        for node, its in statuses.items():
+            _read(its, rules, keeps_term=node not in forgetting)
+        self.findings = [*rules.findings, *at_rest.findings()]
+        told = [rules.leaders_in_words()] * bool(rules.leaders)
+        told += ["no term went back"] * bool(rules.terms)
+        told += [f"state hashes agree ({rules.compared} checked)"] * bool(rules.compared)
+        every = (status for its in statuses.values() for status in its)
+        if not told and all(each.any_term is None and each.state_hash is None for each in every):
+            told = ["the status has no term and no state hash to check"]
+        if told and (erased := sorted(statuses.keys() & forgetting)):
+            told += [f"the term of {', '.join(erased)} was reset on purpose, and is not checked"]
+        self.summary = "; ".join([*told, *at_rest.remarks()] if told else ())
+        """Empty if there was nothing to compare."""
+
+
+def _named(by_name: Mapping[str | None, _T]) -> dict[str, _T]:
+    return {name or "": each for name, each in by_name.items()}
+
+
+def _in_group(group: str | None, finding: Finding) -> Finding:
+    if group is None:
+        return finding
+    message = f"{finding.message.removesuffix('.')}, in the Raft group {group}."
+    return Finding(message, data={**finding.data, "group": group})
+
+
+def _joined(summaries: Mapping[str | None, str]) -> str:
+    if [*summaries] == [None]:
+        return summaries[None]
+    told = [f"{name} ({its or 'nothing to compare'})" for name, its in summaries.items()]
+    more = [f"and {len(told) - _GROUPS_TOLD} more"] * (len(told) > _GROUPS_TOLD)
+    return f"{counted(len(told), 'Raft group')}: {', '.join([*told[:_GROUPS_TOLD], *more])}"
+
+
+def _read(statuses: Sequence[Status], rules: RaftRules, *, keeps_term: bool) -> None:
     """Take in the answers of one node."""
     last: Status | None = None
     for status in statuses:
@@ -97,7 +149,8 @@ def _read(statuses: Sequence[Status], rules: RaftRules) -> None:
             rules.restart(status.node)
         # A node that is still reading its disk says 0.
         elif term and term_order(term)[0] and (last.role, last.any_term) == (status.role, term):
-            rules.term(said, term)
+            if keeps_term:
+                rules.term(said, term)
             if status.role == LEADER:
                 rules.lead(said, term)
         if status.applied and status.state_hash is not None:
@@ -105,18 +158,19 @@ def _read(statuses: Sequence[Status], rules: RaftRules) -> None:
         last = status
 
 
-def _failures(evidence: Evidence, at_rest: AtRest) -> Iterator[Status]:
+def _failures(evidence: Evidence) -> Iterator[Status]:
     """Yield an error for each node whose status could not be read although no fault excuses it."""
     roster = Roster(evidence)
     spans = spans_of(without_commands(evidence.faults))
     faulty = [(span.start_ns, span.end_ns + AFTER_REPAIR_NS) for span in spans]
     for node, statuses in evidence.statuses.items():
-        if (last := at_rest.judged.get(node)) and last.has_raised and last.waited_s is not None:
+        last, excused = statuses[-1], [*roster.excused(node)]
+        is_excused = any(start_ns <= last.time < end_ns for start_ns, end_ns in excused)
+        if last.has_raised and last.waited_s is not None and not is_excused:
             yield last
         elif any(status.is_mistake for status in statuses):
-            excused = Times([*faulty, *roster.unfit(node)])
             times = Times((one.time, to.time) for one, to in pairwise(statuses) if one.is_mistake)
-            if times.without(excused).length_ns >= _MISTAKEN_NS:
+            if times.without(Times([*faulty, *excused])).length_ns >= _MISTAKEN_NS:
                 yield next(status for status in statuses if status.is_mistake)
 
 

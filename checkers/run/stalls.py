@@ -7,7 +7,7 @@ no fault, nor by what a fault has left behind: other nodes have every right to s
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from labrys.checkers.fault import FaultEvent, FaultStage
+from labrys.checkers.fault import REFUSED, FaultEvent, FaultStage
 from labrys.checkers.history import FOREVER
 from labrys.checkers.run.facts.roster import Roster
 from labrys.checkers.run.facts.timeline import Timeline
@@ -97,10 +97,17 @@ def _hits(roster: Roster, nodes: Sequence[str], faults: Sequence[FaultEvent]) ->
         if event.kind == "membership":
             hit |= {*nodes} - {*event.plan.get("members", nodes)}
             if event.plan.get("times", 1) > 1:  # Which leaders follow the first is not planned.
-                hit |= {*nodes}
+                hit |= {*nodes} - _kept_members(event, faults)
         elif event.kind == "answers" and roster.may_have_led(event, end_ns):
             hit |= {*nodes}  # Its peers still hear the leader, and have no reason to replace it.
         for node, unheard in (event.plan.get("grudge") or {}).items():
             if node not in hit and not hit.issuperset(unheard):
                 hit.add(node)
         yield _Hit(event.time, end_ns, frozenset(hit))
+
+
+def _kept_members(planned: FaultEvent, faults: Sequence[FaultEvent]) -> set[str]:
+    """Return the nodes that a series of removals has certainly left in the cluster."""
+    seen = next((it.observed for it in faults if it.id == planned.id and it.observed), {})
+    # A removal that seemed to fail may still happen.
+    return {*seen["steps"][-1]} if seen.get("steps") and REFUSED not in seen else set()

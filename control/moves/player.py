@@ -47,6 +47,7 @@ class Played(NamedTuple):
 
     context: Context
     nemesis_errors: Sequence[str]
+    moves: int
 
 
 class Player:
@@ -135,7 +136,7 @@ class Player:
         while not self._load.has_ended:
             self._world.wait()
         self._load.close()
-        return Played(self._load.context, faults.errors)
+        return Played(self._load.context, faults.errors, faults.move)
 
     def _with_extra_moves(self, listed: Sequence[Move]) -> Iterator[Move]:
         """Yield the moves. Drawn ones get a few more if the run would be inconclusive without."""

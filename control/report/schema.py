@@ -133,6 +133,8 @@ class Track(msgspec.Struct, frozen=True):
     marks: list[Mark]
     is_asked: bool = False
     """The system was asked now and then, and named only its leaders."""
+    group: str | None = None
+    """The Raft group, if the node has a track for each of several."""
 
 
 class Reign(msgspec.Struct, frozen=True):
@@ -142,6 +144,7 @@ class Reign(msgspec.Struct, frozen=True):
     term: int
     start: int
     end: int
+    group: str | None = None
 
 
 class Clash(msgspec.Struct, frozen=True):
@@ -153,6 +156,7 @@ class Clash(msgspec.Struct, frozen=True):
     terms: list[int]
     is_one_term: bool
     """This breaks Raft; in two terms the older leader was just not aware of the newer one."""
+    group: str | None = None
 
 
 class Phase(msgspec.Struct, frozen=True):

@@ -134,7 +134,7 @@ def _nodes(run: RunFiles, faults: Sequence[FaultData], end_ns: int) -> Iterator[
         run, read_roles(run.path), logs_with_all_roles(run), faults, end_ns // 1000
     )
     for number, track in enumerate(tracks):
-        yield _track(_NODES, number, track.node)
+        yield _track(_NODES, number, " in ".join(filter(None, (track.node, track.group))))
         for role in track.roles:
             term = None if role.term == UNTOLD else role.term
             name = role.role if term is None else f"{role.role} {term}"

@@ -1,18 +1,29 @@
-"""Which node was the leader when each fault of a run began."""
+"""Who voted during a run, and which node was the leader when each of its faults began."""
 
 import re
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
+from pathlib import Path
 from typing import Final
 
+from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.logs.raftkv_lines import raftkv_says
+from labrys.checkers.run.facts.roster import Roster
+from labrys.checkers.status import by_node
 from labrys.control.nemesis.targets import nodes as targets
 from labrys.control.store.files.log_times import bends, line_times
-from labrys.control.store.files.roles import LEADER, RoleChange
+from labrys.control.store.files.roles import LEADER, RoleChange, read_roles, voters_in
+from labrys.control.store.files.statuses import read_statuses
 
 _ROLE: Final = re.compile(r"role=(\S+) term=(\d{1,18}) ")
+
+
+def recorded_roster(run_dir: Path) -> Roster:
+    """Return the roster according to what the nodes and the system have said so far."""
+    statuses = by_node(read_statuses(run_dir))
+    return Roster(Evidence(statuses=statuses, voters=voters_in(read_roles(run_dir))))
 
 
 def leaders_at_faults(
@@ -21,9 +32,10 @@ def leaders_at_faults(
     """Return the leader by the id of each fault, where it is known.
 
     A fault that was aimed at the leader has asked for it. Otherwise the recorded roles decide.
+    Among the leaders of several Raft groups, a target of the fault comes first.
     """
     due = deque(sorted(changes, key=lambda change: change.time))
-    claims: dict[str, tuple[int, int]] = {}
+    claims: dict[tuple[str, str | None], tuple[int, int]] = {}
     found = {}
     for event in faults:
         if event.stage is not FaultStage.PLANNED:
@@ -31,15 +43,18 @@ def leaders_at_faults(
         while due and due[0].time <= event.time:
             change = due.popleft()
             if change.role == LEADER:
-                claims[change.node] = change.term or 0, change.time
+                claims[change.node, change.group] = change.term or 0, change.time
             else:
-                claims.pop(change.node, None)
+                claims.pop((change.node, change.group), None)
         if event.plan.get("no_leader"):
             continue
         if leader := targeted_leader(event):
             found[event.id] = leader
         elif claims:  # A node that was killed or cut off has not withdrawn its older claim.
-            found[event.id] = max(claims, key=claims.__getitem__)
+            newest = {
+                group: node for node, group in sorted(reversed(claims), key=claims.__getitem__)
+            }
+            found[event.id] = min(newest.values(), key=lambda node: node not in event.targets)
     return found
 
 

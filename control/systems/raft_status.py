@@ -1,8 +1,10 @@
 """Asks the nodes of a system that has `poll_raft_status`."""
 
 import threading
-from collections.abc import Mapping, Sequence
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
+from itertools import chain
 from typing import TYPE_CHECKING, Annotated, Final, TypeAlias, cast
 
 import msgspec
@@ -37,14 +39,14 @@ def is_built_in(system: ReportsStatus) -> bool:
     return system.poll_raft_status.__module__.startswith("labrys.")
 
 
-def statuses_of(system: "ProcessSystem", nodes: Sequence[str]) -> dict[str, Status]:
+def statuses_of(system: "ProcessSystem", nodes: Sequence[str]) -> list[Status]:
     """Ask these nodes at once. The caller fills in `time` and `starts`."""
     if is_built_in(cast(ReportsStatus, system)):
-        return on_nodes(nodes, partial(_status, system))
-    found: dict[str, Status] = {}
+        return [*chain(*on_nodes(nodes, partial(_statuses, system)).values())]
+    found: dict[str, list[Status]] = {}
 
     def ask(node: str) -> None:
-        found[node] = _status(system, node)
+        found[node] = _statuses(system, node)
 
     threads = [threading.Thread(target=ask, args=(node,), daemon=True) for node in nodes]
     for thread in threads:
@@ -53,13 +55,19 @@ def statuses_of(system: "ProcessSystem", nodes: Sequence[str]) -> dict[str, Stat
     for thread in threads:
         thread.join(max(until_s - system.monotonic_s(), 0))
     late = f"{HOOK} did not return within {GIVEN_UP_S:g} s"
-    return {node: found.get(node) or Status(1, 0, node, error=late) for node in nodes}
+    return [*chain(*(found.get(node) or [Status(1, 0, node, error=late)] for node in nodes))]
 
 
-def leading(statuses: Mapping[str, Status]) -> tuple[str, ...]:
-    """Return the nodes that regard themselves as leader, the one of the highest term first."""
-    claims = [node for node, status in statuses.items() if status.role == LEADER]
-    return tuple(sorted(claims, key=lambda node: term_order(statuses[node].any_term), reverse=True))
+def leading(statuses: Iterable[Status]) -> tuple[str, ...]:
+    """Return the nodes that regard themselves as leader, the one of the highest term first.
+
+    Among several Raft groups, the node that has that place in most of them comes first.
+    """
+    claims = [status for status in statuses if status.role == LEADER]
+    claims.sort(key=lambda status: term_order(status.any_term), reverse=True)
+    newest = Counter({status.group: status.node for status in reversed(claims)}.values())
+    nodes = dict.fromkeys(status.node for status in claims)
+    return tuple(sorted(nodes, key=lambda node: -newest[node]))
 
 
 def leaders(self: "ProcessSystem") -> tuple[str, ...]:
@@ -67,7 +75,8 @@ def leaders(self: "ProcessSystem") -> tuple[str, ...]:
     return leading(statuses_of(self, self.nodes))
 
 
-def _status(system: "ProcessSystem", node: str) -> Status:
+def _statuses(system: "ProcessSystem", node: str) -> list[Status]:
+    """Return the status of a node in each of its Raft groups, or one error."""
     from labrys.control.systems.user_code.own_file import in_words
 
     try:
@@ -75,16 +84,34 @@ def _status(system: "ProcessSystem", node: str) -> Status:
     except Exception as error:  # during faults any answer is possible
         report_if_own(error)
         is_mistake = is_unintended(type(error).__name__)
-        return Status(1, 0, node, error=in_words(error), is_mistake=is_mistake)
-    try:
-        told = msgspec.convert(answer, _Reported | None, strict=False)
-        if told and told.members and told.members.keys().isdisjoint(system.nodes):
-            raise msgspec.ValidationError(f"name the members as labrys does, such as {node}")
-    except msgspec.ValidationError as error:
-        why = f"{HOOK} returned {answer!r:.200}: {error}"
-        return Status(1, 0, node, error=why, is_mistake=True)
-    if told is None or told == _Reported():
-        return Status(1, 0, node, error=NO_ANSWER)
+        return [Status(1, 0, node, error=in_words(error), is_mistake=is_mistake)]
+    found = []
+    for group, its in _by_group(answer).items():
+        try:
+            told = msgspec.convert(its, _Reported | None, strict=False)
+            if told and told.members and told.members.keys().isdisjoint(system.nodes):
+                raise msgspec.ValidationError(f"name the members as labrys does, such as {node}")
+        except msgspec.ValidationError as error:
+            where = "" if group is None else f" for the group {group}"
+            why = f"{HOOK} returned {its!r:.200}{where}: {error}"
+            return [Status(1, 0, node, error=why, is_mistake=True)]
+        if told is not None and told != _Reported():
+            found.append(_status(node, group, told))
+    return found or [Status(1, 0, node, error=NO_ANSWER)]
+
+
+def _by_group(answer: object) -> dict[str | None, object]:
+    """An answer has groups if it has statuses in place of the fields of one."""
+    if (
+        isinstance(answer, Mapping)
+        and answer.keys().isdisjoint(_Reported.__struct_fields__)
+        and all(its is None or isinstance(its, Mapping) for its in answer.values())
+    ):
+        return {str(group): its for group, its in answer.items()}
+    return {None: answer}
+
+
+def _status(node: str, group: str | None, told: _Reported) -> Status:
     return Status(
         1,
         0,
@@ -96,4 +123,5 @@ def _status(system: "ProcessSystem", node: str) -> Status:
         applied=told.applied,
         state_hash=None if told.state_hash is None else str(told.state_hash),
         members=told.members or None,
+        group=group,
     )

@@ -14,6 +14,7 @@ from labrys.control.run.final.recap import Recap
 from labrys.control.run.steps.stop import Stop
 from labrys.control.scenario.scenario import Scenario
 from labrys.control.spec.spec import stream
+from labrys.control.store.leaders import recorded_roster
 from labrys.control.store.run_directory import RunDirectory
 from labrys.control.testing.nodes import Nodes
 from labrys.control.testing.recorded import TestHistory
@@ -45,7 +46,8 @@ def final_clients(
 
     def recap() -> Recap:
         """Begin anew each time, because an operation of the test may end at any time."""
-        whole = Recap(scenario, partial(read_ledger, run.ledger), is_scripted=True)
+        faults, roster = partial(read_ledger, run.ledger), partial(recorded_roster, run.path)
+        whole = Recap(scenario, faults, is_scripted=True, roster=roster)
         whole.take(run.read_history().ops)
         return whole
 

@@ -3,8 +3,8 @@
 A node may refuse by design, as a follower does that serves nobody. Its error is known from the time
 before the first fault: some node gave it without any success. A broken node looks the same, so a
 node that never serves anything is accepted only if the system declares that its followers refuse,
-or if its error says that it is not the leader and exactly one other node serves. A node that serves
-reads needs no declaration to refuse writes.
+if it is a learner, or if its error says that it is not the leader and exactly one other node
+serves. A node that serves reads needs no declaration to refuse writes.
 """
 
 import re
@@ -17,9 +17,17 @@ from labrys.checkers.history import FINAL, FOREVER, MAIN, Operation
 from labrys.checkers.op import Op
 from labrys.checkers.promises.promise import Promise
 from labrys.checkers.run.answers import WRONG_ANSWER
-from labrys.checkers.run.errors import error_code, error_message, example, is_mistake, was_answered
+from labrys.checkers.run.errors import (
+    ANSWERS,
+    error_code,
+    error_message,
+    example,
+    is_mistake,
+    is_unreadable,
+    was_answered,
+)
 from labrys.checkers.support.final_phases import FINAL_WRITES, REREADS
-from labrys.checkers.text import json_text
+from labrys.checkers.text import counted, json_text
 
 _FAILURES_MIN: Final = 10
 """A node that was not asked after the heal is judged only after this number of failures."""
@@ -67,12 +75,14 @@ class _Failures:
         self.codes: Counter[str] = Counter()
         self._examples: dict[str, Op] = {}
         self.last: Operation
+        self.since_ns = FOREVER
 
     def add(self, operation: Operation, completion: Op) -> None:
         code = error_code(completion)
         self.codes[code] += 1
         self._examples.setdefault(code, completion)
         self.last = operation
+        self.since_ns = min(self.since_ns, operation.invoke.time)
 
     def in_words(self, noun: str) -> str:
         ((code, _),) = self.codes.most_common(1)
@@ -154,6 +164,8 @@ class AfterHeal:
         self._is_scripted = is_scripted
         self._followers_refuse = declared.followers_refuse
         self._errors_identify_followers = declared.errors_identify_followers
+        self.learners: set[str] = set()
+        """The nodes that have never had a vote. They need no declaration to refuse."""
         self.refers_to_leader: dict[str, bool] = {}
         """By node: whether its last error, outside the faults, said that it is a follower."""
         # A client that a fault has hit may have left a lock held.
@@ -179,6 +191,8 @@ class AfterHeal:
         """The nodes that served one of the final reads."""
         self._failed: dict[str, _Failures] = {}
         """By node: its failures in the final reads."""
+        self._failed_keys: dict[str | None, _Failures] = {}
+        """By key: the same, since any key was last read for the first time."""
         self.writable: set[str] = set()
         """The nodes that accepted one of the final writes."""
         self.rewritten: set[str | None] = set()
@@ -246,7 +260,11 @@ class AfterHeal:
     def _see_final_read(self, operation: Operation) -> None:
         node, completion, promise = operation.invoke.node, operation.completion, self._promise
         if promise is None:
+            if operation.is_ok and not self._reads.has_read(operation.key):
+                self._failed_keys.clear()
             self._reads.see(operation)
+            if completion is not None and not operation.is_ok:
+                self._failed_keys.setdefault(operation.key, _Failures()).add(operation, completion)
         elif promise.has_checked(operation):
             self._checked.add(operation.key)
         if node is None or completion is None:
@@ -286,6 +304,25 @@ class AfterHeal:
         unread = [key for key in self.written if key not in self._checked]
         return [] if None in self._checked else [k for k in unread if k or not self._checked]
 
+    def stuck_keys(self, least_ns: float) -> str | None:
+        """Say which written keys kept failing for this long, after all others had been read."""
+        unread = {*self.unread()} if self.answering and self._promise is None else ()
+        stuck = {
+            key: failures
+            for key, failures in self._failed_keys.items()
+            if key is not None
+            and key in unread
+            and failures.last.f in self._worked
+            and failures.last.invoke.time - failures.since_ns >= least_ns
+            and failures.codes.keys().isdisjoint({*ANSWERS, *self._harmless})
+            and not any(map(is_unreadable, failures.codes))
+        }
+        if not stuck:
+            return None
+        first, *others = sorted(stuck)
+        more = f" and {counted(len(others), 'other key')}" if others else ""
+        return f"{first}{more} cannot be read: {stuck[first].in_words('reads')}"
+
     def refusing(self) -> list[str]:
         """Return the nodes that served nothing after the heal, but refused as healthy ones do."""
         undeclared = self.never_served()
@@ -297,7 +334,8 @@ class AfterHeal:
             return []
         often = (node for node, count in self._failed_in_main.items() if count >= _FAILURES_MIN)
         refusing = {*self._failed, *self._of_all.refusals_at_first.keys() & often}
-        return sorted(refusing - self._of_all.serving - self.answering - self._evident_followers())
+        refusing -= self.learners | self._evident_followers()
+        return sorted(refusing - self._of_all.serving - self.answering)
 
     def _evident_followers(self) -> set[str]:
         """Return the nodes that refer their clients to the only node that serves.

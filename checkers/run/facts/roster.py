@@ -1,18 +1,22 @@
 """The roster of a cluster: who votes, who leads and who has lost data, at each moment of a run."""
 
 from bisect import bisect_right
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from itertools import pairwise
-from operator import attrgetter
-from typing import Final
+from operator import attrgetter, itemgetter
+from typing import Final, TypeAlias, TypeVar
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import FOREVER
 from labrys.checkers.logs.excuses import Excuses
 from labrys.checkers.run.facts.times import Interval
-from labrys.checkers.status import LEADER, Status
+from labrys.checkers.status import LEADER, Status, by_group
 
+_T = TypeVar("_T")
+_Answers: TypeAlias = Mapping[str, Sequence[Status]]
+
+_TIME: Final = attrgetter("time")
 FORGETS: Final = "forgets"
 """In the plan of a fault: its targets may lose their data, and with it their terms and votes."""
 _LEARNERS: Final = frozenset({"learner", "nonvoter", "non-voter", "non_voter", "observer"})
@@ -32,67 +36,97 @@ def forgetful_nodes(faults: Sequence[FaultEvent]) -> set[str]:
 
 
 class Roster:
-    """Reads the statuses of the nodes and the ledger of the faults."""
+    """Reads the statuses of the nodes, the system's `members` and the ledger of the faults."""
 
     def __init__(self, evidence: Evidence, written_ns: Mapping[str, Sequence[int]] = {}) -> None:
         """`written_ns` has, by node, when writes began that it has acknowledged, in order."""
         self._faults = evidence.faults
         self._leaders = evidence.leaders
+        self._named_voters = evidence.voters
         self._written_ns = written_ns
-        self._answers = {
-            node: [status for status in statuses if status.error is None]
-            for node, statuses in evidence.statuses.items()
+        self._groups = {
+            group: {node: [it for it in its if it.error is None] for node, its in nodes.items()}
+            for group, nodes in by_group(evidence.statuses).items()
         }
 
     def voters(self, nodes: Collection[str], during: Interval) -> set[frozenset[str]]:
-        """Return each set of voters that the cluster of `nodes` may have had during a time."""
-        answers = {node: self._during(node, during) for node in nodes}
-        listed = {
-            frozenset(name for name, votes in status.members.items() if votes)
-            for its in answers.values()
-            for status in its
-            if status.members
-        }
-        roles = {node: {each.role in _LEARNERS for each in its} for node, its in answers.items()}
-        fewest = frozenset(node for node in nodes if True not in roles[node])
-        most = frozenset(node for node in nodes if roles[node] != {True})
-        return (listed or {fewest, most}) - {frozenset()} or {frozenset(nodes)}
+        """Return each set of voters that a Raft group of `nodes` may have had during a time."""
+        named = [each for each in self._named_voters if not {*nodes}.isdisjoint(each[1])]
+        by_system = {frozenset(names) for _, names in _around(named, during, itemgetter(0))}
+        found: set[frozenset[str]] = set()
+        for group, answers in self._groups.items():
+            hosts = [node for node in nodes if group is None or node in answers]
+            told = {node: _around(answers.get(node, ()), during, _TIME) for node in hosts}
+            found |= _listed_voters(told) or by_system or _voters_by_role(told)
+        return found - {frozenset()} or by_system or {frozenset(nodes)}
+
+    def learners(self, nodes: Collection[str]) -> set[str]:
+        """Return the nodes of a cluster that have never had a vote."""
+        return {*nodes}.difference(*self.voters(nodes, (0, FOREVER)))
 
     def may_have_led(self, fault: FaultEvent, until_ns: int) -> bool:
-        """Whether a target of a fault may have been the leader while the fault lasted."""
+        """Whether a target of a fault may have been a leader while the fault lasted."""
         leader = self._leaders.get(fault.id)
-        answers = (self._during(node, (fault.time, until_ns)) for node in fault.targets)
-        has_claimed = any(status.role == LEADER for its in answers for status in its)
+        has_claimed = any(
+            status.role == LEADER
+            for node in fault.targets
+            for answers in self._answers(node)
+            for status in _around(answers, (fault.time, until_ns), _TIME)
+        )
         return has_claimed or leader is None or leader in fault.targets
 
-    def unfit(self, node: str) -> Iterator[Interval]:
+    def excused(self, node: str) -> Iterator[Interval]:
         """Yield the times in which even a correct node may not work, although no fault is active.
 
         Unless the node has lost flushed data, they end once it has shown that it works again.
         """
-        answers = self._answers.get(node, ())
         applied_ns = [
             earlier.time  # It has applied these entries since then.
+            for answers in self._answers(node)
             for earlier, later in pairwise(answers)
             if (later.applied or 0) > (earlier.applied or 0) > 0
         ]
         worked_ns = sorted([*self._written_ns.get(node, ()), *applied_ns])
         yield from Excuses(self._faults, node).aftermaths(worked_ns)
+
+    def unfit(self, node: str) -> Iterator[Interval]:
+        """Yield the same times, and those in which the node lacks the data that a fault erased."""
+        yield from self.excused(node)
         for fault in self._faults:
             if fault.kind not in _REPLACING and node in forgetful_nodes([fault]):
-                yield fault.time, self._caught_up_ns(node, fault)
+                undone = (each for each in self._faults if each.stage is FaultStage.UNDONE)
+                end_ns = next((each.time for each in undone if each.id == fault.id), FOREVER)
+                groups = (its for its in self._groups.values() if node in its)
+                caught_up_ns = (_caught_up_ns(node, its, end_ns) for its in groups)
+                yield fault.time, max(caught_up_ns, default=FOREVER)
 
-    def _caught_up_ns(self, node: str, fault: FaultEvent) -> int:
-        """Return when an emptied node had applied all that any node had when the fault ended."""
-        ends = (e.time for e in self._faults if (e.id, e.stage) == (fault.id, FaultStage.UNDONE))
-        end_ns = next(ends, FOREVER)
-        every = (status for its in self._answers.values() for status in its)
-        owed = max((each.applied or 0 for each in every if each.time <= end_ns), default=0)
-        later = (status for status in self._answers.get(node, ()) if status.time > end_ns)
-        return next((each.time for each in later if (each.applied or -1) >= owed), FOREVER)
+    def _answers(self, node: str) -> Iterator[Sequence[Status]]:
+        """Yield the answers of a node for each of its groups."""
+        return (its[node] for its in self._groups.values() if node in its)
 
-    def _during(self, node: str, during: Interval) -> list[Status]:
-        """Return the answers of a time, with the last one before it and the first one after it."""
-        answers = self._answers.get(node, [])
-        before, until = (bisect_right(answers, at_ns, key=attrgetter("time")) for at_ns in during)
-        return answers[max(before - 1, 0) : until + 1]
+
+def _listed_voters(answers: _Answers) -> set[frozenset[str]]:
+    lists = (status.members for its in answers.values() for status in its)
+    return {frozenset(name for name in each if each[name]) for each in lists if each}
+
+
+def _voters_by_role(answers: _Answers) -> set[frozenset[str]]:
+    """Return the fewest and the most nodes that may have voted."""
+    roles = {node: {each.role in _LEARNERS for each in its} for node, its in answers.items()}
+    fewest = frozenset(node for node in roles if True not in roles[node])
+    return {fewest, frozenset(node for node in roles if roles[node] != {True})}
+
+
+def _caught_up_ns(node: str, answers: _Answers, emptied_ns: int) -> int:
+    """Return when an emptied node led, or had applied all that any node had at that time."""
+    every = (status for its in answers.values() for status in its)
+    owed = max((each.applied or 0 for each in every if each.time <= emptied_ns), default=0)
+    later = (status for status in answers[node] if status.time > emptied_ns)
+    whole = (each for each in later if each.role == LEADER or (each.applied or -1) >= owed)
+    return next((each.time for each in whole), FOREVER)
+
+
+def _around(answers: Sequence[_T], during: Interval, time_of: Callable[[_T], int]) -> Sequence[_T]:
+    """Return the answers of a time, with the last one before it and the first one after it."""
+    before, until = (bisect_right(answers, at_ns, key=time_of) for at_ns in during)
+    return answers[max(before - 1, 0) : until + 1]

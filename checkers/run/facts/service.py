@@ -9,6 +9,7 @@ from typing import Any, Final
 from labrys.checkers.checker import Evidence
 from labrys.checkers.history import FINAL, FOREVER, MAIN, Operation
 from labrys.checkers.run.facts.fault_spans import Span, lost_leaders, recovery_times
+from labrys.checkers.run.facts.roster import Roster
 from labrys.checkers.run.facts.timeline import REACH_NS, Timeline, Traffic, serves
 from labrys.checkers.run.facts.times import Interval, Times
 from labrys.checkers.run.facts.waits import FAILED_MIN_NS
@@ -28,7 +29,9 @@ class Service:
         self._timeline = Timeline(evidence, traffic)
         self._spans = spans = self._timeline.spans
         self._leaders = evidence.leaders
-        self._failovers = dict(lost_leaders(spans, evidence.leaders, traffic.roles))
+        roster = Roster(evidence)
+        voters = [{*nodes} - roster.learners(nodes) for nodes in traffic.roles]
+        self._failovers = dict(lost_leaders(spans, evidence.leaders, voters))
         self._moments = sorted({-1, *(at for each in spans for at in (each.start_ns, each.end_ns))})
         self._sent_ns = [FOREVER] * len(self._moments)
         self._served_ns = [FOREVER] * len(self._moments)

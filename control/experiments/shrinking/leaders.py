@@ -31,28 +31,31 @@ class Leaders:
     def __init__(self, changes: Iterable[RoleChange], faults: Sequence[FaultEvent] = ()) -> None:
         applied_ns = {each.id: each.time for each in faults if each.stage is FaultStage.APPLIED}
         self._applied_ns = applied_ns
+        changes = [*changes]
+        groups = dict.fromkeys(change.group for change in changes)
         ends = [
-            RoleChange(applied_ns[each.id], node)
+            RoleChange(applied_ns[each.id], node, group=group)
             for each in faults
             if each.stage is FaultStage.PLANNED and each.id in applied_ns and _ends_role(each)
             for node in each.targets
+            for group in groups
         ]
         self._changes = sorted([*changes, *ends], key=lambda change: change.time)
 
     def events(self) -> Iterator[tuple[float, str]]:
         """Yield each time in seconds at which a node became leader or stepped down, with words."""
-        terms: dict[str, int | None] = {}
+        terms: dict[tuple[str, str | None], int | None] = {}
         for change in self._changes:
-            node, at_s = change.node, change.time / 1e9
+            node, at_s, replica = change.node, change.time / 1e9, (change.node, change.group)
             if change.role == LEADER:
-                if node not in terms or terms[node] != change.term:
+                if replica not in terms or terms[replica] != change.term:
                     verb = "reports that it leads" if change.is_asked else "becomes leader"
-                    yield at_s, f"{node} {verb}{_in_term(change.term)}"
-                terms[node] = change.term
-            elif node in terms:
-                del terms[node]
+                    yield at_s, f"{node} {verb}{_in_term(change)}"
+                terms[replica] = change.term
+            elif replica in terms:
+                del terms[replica]
                 if change.role is not None:
-                    yield at_s, f"{node} steps down to {change.role}{_in_term(change.term)}"
+                    yield at_s, f"{node} steps down to {change.role}{_in_term(change)}"
 
     def before(self, time_ns: int, fault: int | None = None) -> str:
         """Say who led just before a moment, or a fault. The text is empty if no node ever did."""
@@ -60,10 +63,10 @@ class Leaders:
             time_ns = min(time_ns, self._applied_ns.get(fault, time_ns))
         if not any(change.role == LEADER for change in self._changes):
             return ""
-        last = {change.node: change for change in self._changes if change.time < time_ns}
+        last = {(it.node, it.group): it for it in self._changes if it.time < time_ns}
         leading = [change for change in last.values() if change.role == LEADER]
         leading.sort(key=lambda change: -change.time)
-        told = " and ".join(f"{each.node} leads{_in_term(each.term)}" for each in leading)
+        told = " and ".join(f"{each.node} leads{_in_term(each)}" for each in leading)
         return told or "no node leads"
 
 
@@ -72,5 +75,6 @@ def _ends_role(planned: FaultEvent) -> bool:
     return effects_of(planned).keeps_process_down and planned.plan.get("mode") != ROLLING
 
 
-def _in_term(term: int | None) -> str:
-    return "" if term is None else f" in term {term}"
+def _in_term(change: RoleChange) -> str:
+    term = "" if change.term is None else f" in term {change.term}"
+    return term if change.group is None else f"{term} (group {change.group})"

@@ -134,7 +134,7 @@ def _reused_ids(
 
 
 def _reads_of_unwritten_values(history: History) -> Iterator[int]:
-    """Yield the reads of registers that no expiry explains, because it only removes values.
+    """Yield the reads of registers and lists that no expiry explains: it only removes values.
 
     A missing value may look like an empty one.
     """
@@ -145,6 +145,12 @@ def _reads_of_unwritten_values(history: History) -> Iterator[int]:
             for one in operations:
                 is_read = one.f == "read" and one.is_ok and bool(one.value)
                 if is_read and json_text(one.value) not in written:
+                    yield one.call
+        elif all(one.f in ("read", "append", "add") for one in operations):
+            added = {json_text(one.invoke.value) for one in operations if one.f != "read"}
+            for one in operations:
+                is_list = one.f == "read" and one.is_ok and isinstance(one.value, list)
+                if is_list and not added.issuperset(map(json_text, one.value)):
                     yield one.call
 
 

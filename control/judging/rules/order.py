@@ -50,6 +50,7 @@ VERDICT_RULES: Final[tuple[Rule, ...]] = (
     preload.excuse_expiry,  # preload: invalid to valid or unknown
     expiry.excuse_expiry,  # checkers of the history: to valid; may add an unknown result
     waits.accept_slow_recovery,  # evidence and stats: unknown to valid
+    waits.doubt_skipped_recovery,  # adds an unknown result
     waits.doubt_interrupted_wait,  # promises: invalid to unknown
     regression.accept_regression,  # checkers that saw too little: unknown to valid
     simulation.doubt_shared_files,  # any checker: invalid to unknown

@@ -37,6 +37,8 @@ class EndOfWait(StrEnum):
     """How a wait ended."""
 
     IN_TIME = "in-time"
+    AFTER_SKIPPING = "after-skipping"
+    """A recovery ended within the limit, but only after labrys had skipped periodic timers."""
     TOO_LATE = "too-late"
     NEVER = "never"
     INTERRUPTED = "interrupted"
@@ -68,6 +70,8 @@ class Remark(msgspec.Struct, frozen=True, omit_defaults=True):
     """The clocks of all machines were just put ahead by this much."""
     wait: Wait | None = None
     creations: Creations | None = None
+    rounds: tuple[int, int] | None = None
+    """How many rounds or moves had begun at the time limit, and how many were asked for."""
 
     def as_value(self) -> Any:
         """Return the value of its mark."""

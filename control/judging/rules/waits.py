@@ -1,4 +1,4 @@
-"""What the remarks of a run mean for its results: slow waits, and interrupted creations."""
+"""What the remarks of a run mean for its results: waits, rounds and interrupted creations."""
 
 from collections.abc import Iterator
 from typing import Any, Final
@@ -26,6 +26,7 @@ from labrys.control.judging.rules.remarks import (
 )
 
 WAITS: Final = "waits"
+ROUNDS: Final = "rounds"
 _SLOW_S: Final = 30.0
 """A recovery that takes longer than this gets a note."""
 _AT_ONCE_S: Final = 1.0
@@ -70,6 +71,19 @@ def doubt_interrupted_wait(results: Results, facts: Facts) -> Results:
     return results | {Promises.name: unknown}
 
 
+def doubt_skipped_recovery(results: Results, facts: Facts) -> Results:
+    """Do not pass a recovery that missed heartbeats may have caused, as by expiring a session."""
+    wait = _waits(facts).get(Awaited.RECOVERY)
+    if wait is None or wait.ending is not EndOfWait.AFTER_SKIPPING:
+        return results
+    says = (
+        f"it recovered after {duration_text(wait.waited_s)}, but only once labrys had skipped "
+        "time, which may itself have cured it"
+    )
+    hint = "if the recovery may take so long, state healthy_within_s; no time is skipped then"
+    return results | {WAITS: CheckResult(Verdict.UNKNOWN, says, hint, cause=Cause.EXCUSED)}
+
+
 def add_notes(results: Results, facts: Facts) -> Results:
     """Say how long slow things took, and whether those that took too long would ever have ended."""
     waits, amended = _waits(facts), dict(results)
@@ -83,7 +97,7 @@ def add_notes(results: Results, facts: Facts) -> Results:
         ):
             findings = (_with_end(one, wait) if one.kind == kind else one for one in found.findings)
             amended[name] = msgspec.structs.replace(found, findings=tuple(findings))
-    if slow := dict(_slow(waits, results, facts)):
+    if WAITS not in results and (slow := dict(_slow(waits, results, facts))):
         says = "; ".join(f"the {what} took up to {duration_text(s)}" for what, s in slow.items())
         names = " and ".join(dict.fromkeys(LIMIT_NAMES[what] for what in slow))
         data = {str(what): round(seconds) for what, seconds in slow.items()}
@@ -92,6 +106,8 @@ def add_notes(results: Results, facts: Facts) -> Results:
     for _, remark in facts.overview.remarks:
         if remark.creations is not None:
             amended[CREATIONS] = _account(remark.creations)
+        if remark.rounds is not None:
+            amended[ROUNDS] = _few_rounds(*remark.rounds, facts)
     return amended
 
 
@@ -148,10 +164,18 @@ def _with_end(finding: Finding, wait: Wait) -> Finding:
         end = f"It held only after about {after}" if is_late else f"It never held within {after}"
     else:
         end = f"It recovered after about {after}" if is_late else f"It never recovered in {after}"
-    details = [f"{end} of simulated time; the limit is {limit}.", *finding.details]
+    cure = " Skipped time may have cured it." * (is_late and wait.awaited is Awaited.RECOVERY)
+    details = [f"{end} of simulated time; the limit is {limit}.{cure}", *finding.details]
     return reworded(
         finding, details=details, ended_after_s=round(wait.waited_s) if is_late else None
     )
+
+
+def _few_rounds(played: int, asked: int, facts: Facts) -> CheckResult:
+    what = "rounds" if facts.spec.moves is None else "moves"
+    says = f"only {played} of {asked} {what} began within {facts.spec.time_limit:g} s"
+    hint = f"to play all {what}, raise --time-limit"
+    return CheckResult(Verdict.VALID, says, hint, data={"played": played, "asked": asked})
 
 
 def _account(creations: Creations) -> CheckResult:

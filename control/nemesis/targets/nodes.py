@@ -13,7 +13,7 @@ A plan may also have the `role` within which it was drawn, and nodes that are hi
 """
 
 import random
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final
 
 from labrys.control.base.node_names import role_of
@@ -67,6 +67,23 @@ def settle(plan: Plan, leaders: Sequence[str]) -> dict[str, Any]:
     own = [node for node in leaders if plan.get("role") in (None, role_of(node))]
     settled = _leader(plan, own) if plan["targets"] == LEADER else _minority(plan, own)
     return settled | {"nodes": list(dict.fromkeys((*settled["nodes"], *plan.get("also", ()))))}
+
+
+def among_voters(
+    plan: Plan, peers: Sequence[str], voters: Collection[str], leaders: Sequence[str]
+) -> dict[str, Any]:
+    """Return a settled plan whose minority or majority is one of the voters among `peers`."""
+    hit, needed = [*plan["nodes"]], majority(len(voters))
+    voting = [node for node in hit if node in voters]
+    if len(voters) == len(peers):
+        return dict(plan)
+    if plan.get("targets") == "majority":
+        others = [node for node in peers if node in voters and node not in hit]
+        hit += others[: max(needed - len(voting), 0)]
+    elif plan.get("targets") in ("minority", WITH_LEADER, WITHOUT_LEADER):
+        voting.sort(key=lambda node: node not in leaders[:1])
+        hit = [node for node in hit if node not in voting[len(voters) - needed :]] or hit
+    return {**plan, "nodes": hit}
 
 
 def _leader(plan: Plan, leaders: Sequence[str]) -> dict[str, Any]:

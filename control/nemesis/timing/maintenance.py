@@ -44,6 +44,7 @@ class MaintenanceRounds(TakingTurns):
             # Only a restart reads the files that the program wrote during a rest.
             if left_s <= 0 or (is_over and not unused and not has_rested):
                 break
+            progress.rounds += 1
             self._turns[package.kind] += 1
             if not unused and patience < math.inf:
                 left = _WAITS_MAX * patience - progress.oks

@@ -2,7 +2,7 @@
 
 The nemesis does one thing at a time, so on a busy machine its steps are late. A late fault must
 neither be dropped at the time limit, nor be undone before it can have had an effect. A fault that
-found its node dead is repeated at the end, where it cannot disturb the order of the others.
+had no chance of one is repeated at the end, where it cannot disturb the order of the others.
 """
 
 from collections import deque
@@ -57,6 +57,11 @@ class _Fault:
     package: FaultPackage
     hold_ns: int | None = None
     """None while it is active."""
+    has_overlapped: bool = False
+    is_aimless: bool = False
+    """Whether it was aimed at the leader, and found none."""
+    is_in_vain: bool = False
+    """Whether it is known to have had no effect."""
 
     @property
     def stop(self) -> Op:
@@ -65,32 +70,43 @@ class _Fault:
 
 
 class Retries:
-    """Repeats the faults that found their nodes dead."""
+    """Repeats the faults that found their nodes dead.
 
-    def __init__(self, missed: Callable[[], Collection[int]], *, is_for_each: bool) -> None:
+    In a drawn schedule, it also repeats those that found no leader, or that another fault may have
+    kept from having an effect.
+    """
+
+    def __init__(
+        self, missed: Callable[[], Collection[int]], *, is_for_each: bool, is_drawn: bool = False
+    ) -> None:
         """`missed` returns their ids. Unless it `is_for_each`, one effect per kind is enough."""
         self._missed = missed
         self._is_for_each = is_for_each
+        self._is_drawn = is_drawn
         self._faults: dict[int, _Fault] = {}
         self._effective_kinds: set[str] = set()
 
     def see(self, package: FaultPackage, invoke: Op, completion: Op) -> None:
         """Take a step of the nemesis."""
         done = completion.value or {}
-        if done.get("bit"):
+        if done.get("bit") and not (self._is_drawn and done.get("no_leader")):
             self._effective_kinds.add(package.kind)
         if "fault" in done and invoke.f == package.start_f:
-            self._faults[done["fault"]] = _Fault(invoke, package)
-        elif (fault := self._faults.get(done.get("fault", -1))) is not None:
-            fault.hold_ns = invoke.time - fault.start.time
+            fault = _Fault(invoke, package, is_aimless=bool(done.get("no_leader")))
+            fault.is_in_vain = done.get("bit") is False
+            for other in self._active():
+                fault.has_overlapped = other.has_overlapped = True
+            self._faults[done["fault"]] = fault
+        elif (known := self._faults.get(done.get("fault", -1))) is not None:
+            known.hold_ns, known.is_in_vain = invoke.time - known.start.time, not done.get("bit")
 
     def script(self) -> Iterator[Op | int]:
         """Yield the ops of the nemesis, and the nanoseconds to wait between them."""
         if not self._owed():
             return
         # The supervisor restarts no node while a fault is active.
-        active = [fault for fault in self._faults.values() if fault.hold_ns is None]
-        yield from (fault.stop for fault in sorted(active, key=lambda one: one.package.undo_order))
+        active = sorted(self._active(), key=lambda fault: fault.package.undo_order)
+        yield from (fault.stop for fault in active)
         for wait_ns in _RETRY_WAITS_NS:
             for number in self._owed():
                 fault = self._faults.pop(number)
@@ -98,8 +114,16 @@ class Retries:
                 yield from (wait_ns, start, fault.hold_ns or 0, fault.stop)
         yield _SETTLE_NS
 
+    def _active(self) -> list[_Fault]:
+        return [fault for fault in self._faults.values() if fault.hold_ns is None]
+
+    def _had_no_chance(self, fault: _Fault) -> bool:
+        is_unlucky = fault.is_aimless or (fault.is_in_vain and fault.has_overlapped)
+        return self._is_drawn and is_unlucky and not fault.package.is_optional
+
     def _owed(self) -> list[int]:
-        missed = sorted(self._faults.keys() & self._missed())
+        dead = self._missed()
+        missed = [n for n, fault in self._faults.items() if n in dead or self._had_no_chance(fault)]
         if self._is_for_each:
             return missed
         last = {self._faults[number].package.kind: number for number in missed}

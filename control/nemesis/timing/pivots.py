@@ -163,6 +163,7 @@ class Pivots:
             is_done = number >= self._rounds and all(map(pace.has_shown, owed))
             if is_done or self._is_stuck:
                 break
+            pace.progress.rounds += 1
             is_early = yield from self._round(is_early=is_early)
         if is_early:
             yield from self._settle()

@@ -7,6 +7,7 @@ from typing import Final
 from labrys.checkers.op import Op, OpType
 from labrys.checkers.promises.promise import NOT_YET
 from labrys.checkers.run.errors import error_code, is_answer
+from labrys.control.clients.write_watch import WriteWatch
 from labrys.workloads.generator import NEVER
 
 ASKED_MIN: Final = 6
@@ -24,15 +25,15 @@ class Progress:
         *,
         has_one_node: bool = False,
         clients: int = 1,
-        promised_s: float | None = None,
+        watch: WriteWatch | None = None,
     ) -> None:
         """`started_ns`: when the nodes were started. A cluster counts as dead if it answers no
-        write for `dead_after_s` without a fault; None: it never does. `promised_s` is the limit on
-        stalls."""
+        write for `dead_after_s` without a fault; None: it never does. A run with a limit on stalls
+        has a `watch`."""
         self.dead_after_s = dead_after_s
-        self._promised_s = promised_s
-        self._unwritten_ns: int | None = None
-        """When the first write since the last answered one began."""
+        self._watch = watch
+        self.rounds = 0
+        """How many rounds of faults have begun."""
         self.has_one_node = has_one_node
         """Whether all clients ask the same node."""
         self.clients = clients
@@ -67,9 +68,9 @@ class Progress:
     @property
     def suspicious_ns(self) -> int:
         """From when on the wait for a write is long enough to become a stall."""
-        if self._promised_s is None or self._unwritten_ns is None:
+        if self._watch is None or self._watch.waiting_ns == NEVER:
             return NEVER
-        return self._unwritten_ns + round(self._promised_s * 1e9 / ASKED_MIN)
+        return self._watch.waiting_ns + round(self._watch.limit_ns / ASKED_MIN)
 
     def mark(self) -> None:
         """Count writes and answers anew."""
@@ -89,7 +90,6 @@ class Progress:
             self._asking.add(op.process)
             if self._is_write(op):
                 self._writing.add(op.process)
-                self._unwritten_ns = self._unwritten_ns or op.time
             return
         is_ok = op.type is OpType.OK
         self.oks += is_ok
@@ -99,8 +99,6 @@ class Progress:
         if is_answer(op) or error_code(op) == NOT_YET:
             self.is_answered[op.f], self.answered_ns, self.unanswered = True, op.time, 0
             self.serving.add(op.node)
-            if self._unwritten_ns is not None and self._is_write(op):
-                self._unwritten_ns = None
             if op.process in self._asking:
                 self.answers[op.node] += 1
         if is_ok and op.process in self._writing:

@@ -108,6 +108,7 @@ class MixedRounds(TakingTurns):
 
     def _round(self, package: FaultPackage) -> Steps:
         pace, progress = self._pace, self._pace.progress
+        progress.rounds += 1
         owed = pace.rng.choice(_WRITES)
         yield from self._strike(package)
         began_ns = pace.now_ns

@@ -7,8 +7,21 @@ const SIGNS_MAX = 40; // in one row of a zoomed-out view; more would hide the ro
 const ROLE_LETTER = { leader: "L", follower: "F", candidate: "C", "pre-candidate": "P" };
 const ROLE_ORDER = ["follower", "pre-candidate", "candidate", "leader"];
 
-function leadersHeight() {
+/** The Raft groups, each of which has a lane of leaders. The only group of a store has no name. */
+function raftGroups() {
+  return [...new Set(app.data.tracks.map((track) => track.group))];
+}
+
+function groupHeight() {
   return FLAG_HEIGHT + (app.data.clashes.length ? 2 : 1) * (BAND_HEIGHT + 1) + 3;
+}
+
+function leadersHeight() {
+  return raftGroups().length * groupHeight();
+}
+
+function trackName(track) {
+  return track.group == null ? track.node : `${track.node} ${track.group}`;
 }
 
 function hasIndexes() {
@@ -30,20 +43,25 @@ function withTerm(words, term, name = "") {
 function tracksLabel() {
   const { tracks, reigns, clashes } = app.data;
   const broken = clashes.filter((clash) => clash.is_one_term).length;
-  return `roles, terms and indexes of ${tracks.map((track) => track.node).join(", ")}: ${reigns.length} leaderships, ` +
+  return `roles, terms and indexes of ${tracks.map(trackName).join(", ")}: ${reigns.length} leaderships, ` +
     `${clashes.length} overlaps between leaders, ${broken} of them in the same term`;
 }
 
 function paintTracks(ctx, width, height) {
   paintGrid(ctx, width, height);
   paintBands(ctx, width, height);
-  paintLeaders(ctx, width, height);
-  const reach = indexReach();
+  raftGroups().forEach((group, i) => {
+    ctx.save();
+    ctx.translate(0, i * groupHeight());
+    paintLeaders(ctx, width, group);
+    ctx.restore();
+  });
+  const reaches = new Map(raftGroups().map((group) => [group, indexReach(group)]));
   app.data.tracks.forEach((track, i) => {
-    const y = leadersHeight() + i * trackHeight();
+    const y = leadersHeight() + i * trackHeight(), reach = reaches.get(track.group);
     ctx.fillStyle = theme.line;
     ctx.fillRect(0, y, width, 0.5);
-    gutterText(ctx, track.node, y + 3 + BAND_HEIGHT / 2, theme.ink, 52);
+    gutterText(ctx, trackName(track), y + 3 + BAND_HEIGHT / 2, theme.ink, 52);
     const role = roleAt(track, focusTime());
     if (role) gutterValue(ctx, withTerm(roleLetter(role.role), role.term), y + 3 + BAND_HEIGHT / 2);
     clipToPlot(ctx, width, height);
@@ -78,20 +96,21 @@ function indexText(track, at) {
 function trackText(track, at) {
   const role = roleAt(track, at);
   if (!role && track.is_asked) return null;
-  return `${track.node} ${role ? withTerm(role.role, role.term) : "down"}${track.at.length ? ` @${indexText(track, at)}` : ""}`;
+  return `${trackName(track)} ${role ? withTerm(role.role, role.term) : "down"}${track.at.length ? ` @${indexText(track, at)}` : ""}`;
 }
 
 function areCrowded(moments) {
   return isZoomedOut() && moments.filter((at) => app.view.from <= at && at <= app.view.to).length > SIGNS_MAX;
 }
 
-function paintLeaders(ctx, width, height) {
+function paintLeaders(ctx, width, group) {
   const x = scale(width);
   const room = new Room();
-  gutterText(ctx, "leader", leadersHeight() / 2, theme.ink);
-  clipToPlot(ctx, width, height);
+  const [reigns, clashes] = [app.data.reigns, app.data.clashes].map((all) => all.filter((each) => each.group === group));
+  gutterText(ctx, group == null ? "leader" : `leader ${group}`, groupHeight() / 2, theme.ink);
+  clipToPlot(ctx, width, groupHeight());
   let upperEnd = -Infinity;
-  for (const reign of app.data.reigns) {
+  for (const reign of reigns) {
     // One who begins to lead while another still does stands below it.
     const isUpper = reign.start >= upperEnd;
     if (isUpper) upperEnd = reign.end;
@@ -106,8 +125,8 @@ function paintLeaders(ctx, width, height) {
     ctx.textAlign = "left";
     if (room.take(start, top + BAND_HEIGHT / 2, ctx.measureText(words).width, BAND_HEIGHT)) ctx.fillText(words, start, top + BAND_HEIGHT / 2 + 0.5);
   }
-  const isCrowded = areCrowded(app.data.clashes.map((clash) => clash.start));
-  for (const clash of app.data.clashes) {
+  const isCrowded = areCrowded(clashes.map((clash) => clash.start));
+  for (const clash of clashes) {
     const left = x(clash.start), right = Math.max(left + 3, x(clash.end));
     if (right < GUTTER || left > width) continue;
     ctx.fillStyle = clash.is_one_term ? theme.mark : theme.info;
@@ -189,11 +208,11 @@ function paintRole(ctx, role, left, y, size, indent) {
   ctx.fillText(words, Math.max(left, GUTTER) + 5 + indent, y + BAND_HEIGHT / 2 + 0.5);
 }
 
-/** The lowest and highest index that can be seen: one scale for all nodes, so that lag shows. */
-function indexReach() {
+/** The lowest and highest index that can be seen: one scale for all nodes of a group, so that lag shows. */
+function indexReach(group) {
   const { from, to } = app.view;
   let low = Infinity, high = -Infinity;
-  for (const track of app.data.tracks) {
+  for (const track of app.data.tracks.filter((each) => each.group === group)) {
     const last = lowerBound(track.at, to + 1);
     for (let i = Math.max(0, indexPlace(track, from)); i < last; i++) {
       if (track.applied[i] < 0) continue;

@@ -45,7 +45,7 @@ function rolesInView() {
     if (end >= from && start <= to) rows.push([start, [node, what, term, right(seconds(start)), right(end === start ? "" : seconds(end)), more]]);
   };
   for (const track of app.data.tracks) {
-    for (const role of track.roles) add(track.node, role.role, right(role.term < 0 ? "" : role.term), role.start, role.end, "");
+    for (const role of track.roles) add(trackName(track), role.role, right(role.term < 0 ? "" : role.term), role.start, role.end, "");
     for (const mark of track.marks) add(track.node, MARK_WORDS[mark.kind], "", mark.at, mark.at, mark.text);
   }
   for (const clash of app.data.clashes)

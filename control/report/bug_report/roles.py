@@ -16,6 +16,7 @@ from labrys.control.store.run_files import RunFiles, with_logs
 def leader_changes(run: RunFiles, from_ns: float, until_ns: float) -> list[RoleChange]:
     """Return when nodes began or ceased to lead in a period, and those that led at its start."""
     recorded = (read_roles(run.path) or [*_logged(run)]) if run.path.is_dir() else []
+    recorded = [each for each in recorded if each.group is None]  # Groups have no single leader.
     is_logged = any(each.role and not each.is_asked for each in recorded)
     changes = [*recorded, *_stops(run.faults)] if is_logged else recorded
     leading: dict[str, RoleChange] = {}

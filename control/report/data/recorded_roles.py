@@ -1,6 +1,7 @@
 """Tracks of other systems than labrys' own store, from the roles that the run recorded."""
 
 from collections.abc import Iterator, Sequence
+from itertools import product
 
 from labrys.checkers.fault_kinds import fault_kind
 from labrys.control.report.data.tracks import UNTOLD
@@ -11,15 +12,20 @@ from labrys.control.store.files.roles import RoleChange
 def recorded_tracks(
     changes: Sequence[RoleChange], nodes: Sequence[str], faults: Sequence[FaultData], end: int
 ) -> list[Track]:
-    """Return a track for each node; none if no node ever had a role."""
+    """Return a track for each node in each Raft group; none if no node ever had a role."""
     if not any(change.role for change in changes):
         return []
     is_asked = any(change.is_asked for change in changes)
     # A node that these faults hit cannot log that it has lost its role.
     stops = [fault for fault in faults if fault_kind(fault.kind).keeps_process_down]
     tracks = []
-    for node in nodes:
-        own = [change for change in changes if change.node == node]
+    by_replica: dict[tuple[str | None, str], list[RoleChange]] = {}
+    for change in changes:
+        by_replica.setdefault((change.group, change.node), []).append(change)
+    groups = dict.fromkeys(change.group for change in changes if change.role)
+    for group, node in product(groups, nodes):
+        if not (own := by_replica.get((group, node), [])) and group is not None:
+            continue
         kills = [
             fault.applied for fault in stops if node in fault.targets and fault.applied is not None
         ]
@@ -28,7 +34,7 @@ def recorded_tracks(
         commits = [UNTOLD if one.commit is None else one.commit for one in told]
         at = [one.time // 1000 for one in told]
         roles = [*_roles(own, [] if is_asked else kills, end)]
-        tracks.append(Track(node, roles, at, commits, commits, marks=[], is_asked=is_asked))
+        tracks.append(Track(node, roles, at, commits, commits, [], is_asked, group))
     return tracks
 
 

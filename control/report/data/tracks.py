@@ -33,7 +33,7 @@ def tracks(logs: Iterable[NodeLog], end_us: int) -> list[Track]:
 def reigns(of_nodes: Sequence[Track]) -> list[Reign]:
     """Return who led and when, in order of time."""
     found = [
-        Reign(node=track.node, term=role.term, start=role.start, end=role.end)
+        Reign(node=track.node, term=role.term, start=role.start, end=role.end, group=track.group)
         for track in of_nodes
         for role in track.roles
         if role.role == "leader"
@@ -42,11 +42,11 @@ def reigns(of_nodes: Sequence[Track]) -> list[Reign]:
 
 
 def clashes(of_leaders: Sequence[Reign]) -> list[Clash]:
-    """Return when two nodes led at a time, and any two that led in one term."""
+    """Return when two nodes led a group at a time, and any two that led in one term."""
     found: list[Clash] = []
     for place, later in enumerate(of_leaders):
         for earlier in of_leaders[:place]:
-            if earlier.node == later.node:
+            if earlier.node == later.node or earlier.group != later.group:
                 continue
             is_one_term = earlier.term == later.term != UNTOLD
             if earlier.end > later.start or is_one_term:
@@ -57,6 +57,7 @@ def clashes(of_leaders: Sequence[Reign]) -> list[Clash]:
                         nodes=[earlier.node, later.node],
                         terms=[earlier.term, later.term],
                         is_one_term=is_one_term,
+                        group=later.group,
                     )
                 )
     return found

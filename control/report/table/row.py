@@ -36,3 +36,13 @@ class Row(NamedTuple):
     response: str | None = None
     text: str | None = None
     """A log line, a fault's plan, a leader's term, a status, a phase, or a client's name."""
+    raft_group: str | None = None
+    """The Raft group of a status or a leader, if the nodes have several."""
+    role: str | None = None
+    term: int | None = None
+    """The term of a status or a leader. Of a ballot, it is the first number."""
+    commit_index: int | None = None
+    applied_index: int | None = None
+    state_hash: str | None = None
+    members: str | None = None
+    """The members that a status lists and whether they vote, as JSON text."""

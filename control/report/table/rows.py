@@ -167,13 +167,33 @@ def _fault_row(fault: FaultData) -> Row:
 
 
 def _leader_row(reign: Reign) -> Row:
-    term = None if reign.term == UNTOLD else f"term {reign.term}"
-    return _during("leader", reign.start, reign.end)._replace(node=reign.node, text=term)
+    term = None if reign.term == UNTOLD else reign.term
+    words = [f"group {reign.group}"] * bool(reign.group) + [f"term {term}"] * (term is not None)
+    return _during("leader", reign.start, reign.end)._replace(
+        node=reign.node, text=", ".join(words) or None, raft_group=reign.group, term=_fitting(term)
+    )
 
 
 def _status_row(status: Status) -> Row:
-    row = Row("status", start_s=status.time / 1e9, node=status.node, error=status.error)
-    return row._replace(text=status.in_words() or None)
+    return Row(
+        "status",
+        start_s=status.time / 1e9,
+        node=status.node,
+        error=status.error,
+        text=status.in_words() or None,
+        raft_group=status.group,
+        role=status.role,
+        term=_fitting(status.ballot[0] if status.ballot else status.term),
+        commit_index=_fitting(status.commit),
+        applied_index=_fitting(status.applied),
+        state_hash=status.state_hash,
+        members=_as_text(status.members) if status.members else None,
+    )
+
+
+def _fitting(number: int | None) -> int | None:
+    """Return a number if SQLite can hold it. The text of the row has it in any case."""
+    return number if number is not None and number < 2**63 else None
 
 
 def _during(kind: str, start_us: int, end_us: int | None) -> Row:

@@ -57,11 +57,15 @@ class Paused:
         # A step that is due before the next poll would shorten the interpreter's sleep.
         interpreter.run_until(_Noting(source, self._calls), router, until_ns - POLL_NS)
 
-    def resume(self, source: Generator, like: Interpreter) -> Summary:
-        """Play the rest of another generator, with the history and the nemesis of `like`."""
+    def resume(self, source: Generator, like: Interpreter, see: Callable[[Op], None]) -> Summary:
+        """Play the rest of another generator, with the history and the nemesis of `like`.
+
+        `see` gets each earlier event just before the generator does.
+        """
         self._rng.setstate(self._first_state)
         for context, event in self._calls:
             if event is not None:
+                see(event)
                 source = source.update(context, event)
             else:
                 step = source.op(context)

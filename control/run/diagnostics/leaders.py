@@ -1,4 +1,4 @@
-"""Records who leads, for the lanes of the report.
+"""Records who leads and who votes, for the roster and for the lanes of the report.
 
 A log that `events` reads and whose lines have times says it exactly, and is read after the run.
 Otherwise the system is asked once a second while the run goes on. A simulation asks in every run,
@@ -10,9 +10,12 @@ import threading
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from datetime import datetime
 from pathlib import Path
-from typing import Final
+from typing import Final, cast
 
+from labrys.checkers.checker import Evidence
+from labrys.checkers.history import FOREVER
 from labrys.checkers.logs.marks import ENDED, STARTED, without_time
+from labrys.checkers.run.facts.roster import Roster
 from labrys.checkers.run.raft_log import Events
 from labrys.control.base.own_errors.watch import report_if_own
 from labrys.control.nemesis.ledger import read_ledger
@@ -28,9 +31,11 @@ from labrys.control.store.files.roles import (
     read_roles,
 )
 from labrys.control.store.run_directory import RunDirectory
-from labrys.control.systems.base import KnowsLeaders
+from labrys.control.systems.base import KnowsLeaders, KnowsMembers
 from labrys.control.systems.observed_leader import Logs
+from labrys.control.systems.process_system import ProcessSystem
 from labrys.control.systems.registry import SIMULATED
+from labrys.control.systems.roles.stack import parts_of
 from labrys.control.systems.user_code.own_file import in_words
 
 ASK_EVERY_S: Final = 1.0
@@ -54,6 +59,9 @@ class LeaderWatch:
         self._leaders: Sequence[str] = ()
         self._has_failed = False
         self._statuses = StatusWatch(stage, run_dir, is_needed=not self._is_seen_inside)
+        self._naming_members = [part for part in parts_of(stage.system) if _has_own_members(part)]
+        self._voters: dict[ProcessSystem, tuple[int, tuple[str, ...]]] = {}
+        """By role: the last result of the user's `members`, and since when it has been the same."""
         forget_roles(run_dir)  # of a run that begins again
 
     def move_to(self, run_dir: Path) -> None:
@@ -66,7 +74,7 @@ class LeaderWatch:
     def begin(self) -> None:
         """Begin to ask, unless the logs will tell, or nothing can."""
         stage, system = self._stage, self._stage.system
-        has_events = system._labrys_has_events()
+        has_events, system._labrys_voters = system._labrys_has_events(), self._voting
         if self._statuses.parts:
             self._spawn(self._watch_statuses)
         elif self._is_seen_inside or (has_events and not stage.is_real):
@@ -110,8 +118,30 @@ class LeaderWatch:
                 elif names_role and self._thread is not None:
                     return
         if any(change.role for change in changes):
+            voters = [change for change in read_roles(self._run_dir) if change.voters]
             forget_roles(self._run_dir)
-            append_roles(self._run_dir, changes)
+            append_roles(self._run_dir, [*changes, *voters])
+
+    def _voting(self, nodes: Sequence[str]) -> Collection[str]:
+        """Return the voters among the nodes of a role, or all of them if that is not clear."""
+        named = sorted(self._voters.values())
+        roster = Roster(Evidence(statuses=self._statuses.latest(), voters=named))
+        first, *others = roster.voters(nodes, (FOREVER, FOREVER))
+        return nodes if others or not first <= {*nodes} else first
+
+    def _ask_for_voters(self) -> None:
+        """Call the user's `members`, unless the statuses have them."""
+        for part in () if self._statuses.has_members else self._naming_members:
+            at_ns = self._stage.clock_ns()
+            try:
+                voters = tuple(sorted(cast(KnowsMembers, part).members() or ()))
+            except Exception as error:  # during faults any answer is possible
+                report_if_own(error)
+                continue
+            is_new = voters != self._voters.get(part, (0, ()))[1]
+            if voters and is_new and not self._ended.is_set():
+                self._voters = {**self._voters, part: (at_ns, voters)}
+                append_roles(self._run_dir, [RoleChange(at_ns, "", voters=voters)])
 
     def _spawn(self, work: Callable[[], None]) -> None:
         self._thread = in_background(self._stage, work, "leaders")
@@ -125,6 +155,7 @@ class LeaderWatch:
             if self._ended.is_set():
                 return
             self._see(leaders, asked_ns)
+            self._ask_for_voters()
             wait(max(ASK_EVERY_S, rest * (stage.clock_ns() - asked_ns) / 1e9))
 
     def _watch_statuses(self) -> None:
@@ -137,6 +168,7 @@ class LeaderWatch:
                 return
             if not self._statuses.has_roles and isinstance(system := stage.system, KnowsLeaders):
                 self._see(self._answer(system.leaders, asked_ns), asked_ns)
+            self._ask_for_voters()
             was_new = is_new and not was_new  # An endless election is not asked about all the time.
             wait(AGAIN_S if was_new else ASK_EVERY_S)
 
@@ -158,6 +190,12 @@ class LeaderWatch:
         if changes:
             append_roles(self._run_dir, changes)
         self._leaders = leaders
+
+
+def _has_own_members(system: ProcessSystem) -> bool:
+    """Whether the user has written the method `members`. Built-in systems have a status."""
+    classes = (each for each in type(system).__mro__ if not each.__module__.startswith("labrys."))
+    return any("members" in vars(each) for each in classes)
 
 
 def _logged(

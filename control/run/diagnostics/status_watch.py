@@ -5,18 +5,18 @@ from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 from itertools import count
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeAlias
 
 from msgspec.structs import replace
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.run.at_rest import AtRest
-from labrys.checkers.status import Status, by_node
+from labrys.checkers.status import NO_ANSWER, Status, by_group, by_node
 from labrys.control.base.own_errors.watch import report_if_own
 from labrys.control.run.stage import Stage
 from labrys.control.store.files.roles import RoleChange, append_roles
-from labrys.control.store.files.statuses import STATUSES, append_status, read_statuses
+from labrys.control.store.files.statuses import STATUSES, append_statuses, read_statuses
 from labrys.control.systems.base import ReportsStatus
 from labrys.control.systems.raft_status import is_built_in
 from labrys.control.systems.roles.stack import parts_of
@@ -28,7 +28,9 @@ _LAST_TRIES_S: Final = 10.0
 """At rest, the limits for asking again while no node is behind."""
 _PAUSE_SHARE: Final = 0.1
 """While a node is behind, each pause is this part of the wait so far."""
-_FIELDS: Final = ("role", "any_term", "state_hash")
+_FIELDS: Final = ("role", "any_term", "state_hash", "members")
+_Replica: TypeAlias = tuple[str, str | None]
+"""A node and one of its Raft groups."""
 
 
 class StatusWatch:
@@ -46,22 +48,34 @@ class StatusWatch:
         self._lock = threading.Lock()
         self._steps: Counter[str] = Counter()
         """By node: how often `ask_now` has begun or ended. It is odd in between."""
-        self._last: dict[str, Status] = {}
-        self._is_repeated: dict[str, bool] = {}
+        self._last: dict[str, dict[str | None, Status]] = {}
+        """By node and Raft group."""
+        self._answers: dict[_Replica, Status] = {}
+        """The last statuses that were no errors."""
+        self._repeated: set[_Replica] = set()
         self._reported: set[str] = set()
         """The fields that any answer has had."""
         (run_dir / STATUSES).unlink(missing_ok=True)  # of a run that begins again
 
     def move_to(self, run_dir: Path) -> None:
         """Go on for another run, which continues this one from a snapshot."""
-        for status in read_statuses(self._run_dir):
-            append_status(run_dir, status)
+        append_statuses(run_dir, read_statuses(self._run_dir))
         self._run_dir = run_dir
 
     @property
     def has_roles(self) -> bool:
         """Whether a node has reported its role."""
         return "role" in self._reported
+
+    @property
+    def has_members(self) -> bool:
+        """Whether a node has reported the members."""
+        return "members" in self._reported
+
+    def latest(self) -> dict[str, list[Status]]:
+        """Return what each node said when it last answered."""
+        with self._lock:
+            return by_node(self._answers.values())
 
     def poll(self, is_over: Callable[[], bool]) -> bool:
         """Ask all nodes and store their answers. Return whether a role or term is new."""
@@ -98,27 +112,43 @@ class StatusWatch:
                 continue
             # A store that a user has configured need not offer what a built-in method asks for.
             is_optional = not self._last and is_built_in(part)
-            for node, status in statuses.items():
-                if starts[node] == part._labrys_starts[node] and not (status.error and is_optional):
-                    found.append(replace(status, time=at_ns, starts=starts[node]))
+            for node, its in by_node(statuses).items():
+                if starts[node] == part._labrys_starts[node] and not (its[0].error and is_optional):
+                    whole = self._for_each_group(its)
+                    found += [replace(each, time=at_ns, starts=starts[node]) for each in whole]
         return found
+
+    def _for_each_group(self, answer: list[Status]) -> list[Status]:
+        """Return the answer of a node, with an error for each of its groups that is missing."""
+        first, told = answer[0], {status.group for status in answer}
+        known = [group for group in [*self._last.get(first.node, ())] if group is not None]
+        if first.error is not None:
+            return [replace(first, group=group) for group in known] or answer
+        absent = Status(1, 0, first.node, error=NO_ANSWER)
+        return [*answer, *(replace(absent, group=group) for group in known if group not in told)]
 
     def _record(self, statuses: list[Status]) -> bool:
         """Store what is new, and its first repetition. Return whether a role or term is new."""
-        is_new = False
+        is_new, stored, lanes = False, [], []
         for status in statuses:
-            node, last = status.node, self._last.get(status.node)
+            node, group = replica = status.node, status.group
+            last = self._last.setdefault(node, {}).get(group)
             is_same = last is not None and _without_time(last) == _without_time(status)
-            if not (is_same and self._is_repeated[node]):
-                append_status(self._run_dir, status)
+            if not (is_same and replica in self._repeated):
+                stored.append(status)
             if not is_same and (status.role or (last and last.role)):
                 lane = status.role, status.term, status.commit
-                append_roles(self._run_dir, [RoleChange(status.time, node, *lane, is_asked=True)])
+                lanes.append(RoleChange(status.time, node, *lane, is_asked=True, group=group))
             self._reported.update(name for name in _FIELDS if getattr(status, name) is not None)
-            claim = status.role, status.any_term
-            has_changed = last is None or (last.role, last.any_term) != claim
-            is_new |= has_changed and status.error is None
-            self._last[node], self._is_repeated[node] = status, is_same
+            if status.error is None:
+                claim = status.role, status.any_term
+                is_new |= last is None or (last.role, last.any_term) != claim
+                self._answers[replica] = status
+            self._last[node][group] = status
+            (self._repeated.add if is_same else self._repeated.discard)(replica)
+        append_statuses(self._run_dir, stored)
+        if lanes:
+            append_roles(self._run_dir, lanes)
         return is_new
 
     def ask_at_rest(
@@ -134,26 +164,27 @@ class StatusWatch:
         """
         stage, began_ns = self._stage, self._stage.clock_ns()
         known = by_node(read_statuses(self._run_dir))
-        indexes: dict[int, int] = {}
-        """By the number of a part: the index that its nodes have to reach."""
+        indexes: dict[tuple[int, str | None], int] = {}
+        """By the number of a part and the Raft group: the index that its nodes have to reach."""
         for tries in count(1):
             if give_up():
                 return
             is_new = self._record(statuses := self._ask(stage.system.nodes))
             for status in statuses:
                 known.setdefault(status.node, []).append(status)
-            owed: dict[str, int] = {}
+            owed: dict[_Replica, int] = {}
             is_divided = is_unsettled = False
             for number, part in enumerate(self.parts):
-                its = {node: known[node] for node in part.nodes if node in known}
-                cluster = AtRest(Evidence(faults, statuses=its))
-                if cluster.newest and cluster.newest.applied:
-                    index = indexes.setdefault(number, cluster.newest.applied)
-                    owed |= dict.fromkeys(cluster.behind(index), index)
-                answers = cluster.judged.values()
-                hashed = {each.applied for each in answers if each.state_hash is not None}
-                is_unsettled |= len(hashed) > 1 or any(each.has_raised for each in answers)
-                is_divided |= bool(cluster.dissenting())
+                of_part = {node: known[node] for node in part.nodes if node in known}
+                for group, its in by_group(of_part).items():
+                    cluster = AtRest(Evidence(faults, statuses=its))
+                    if cluster.newest and cluster.newest.applied:
+                        index = indexes.setdefault((number, group), cluster.newest.applied)
+                        owed |= {(node, group): index for node in cluster.behind(index)}
+                    answers = cluster.judged.values()
+                    hashed = {each.applied for each in answers if each.state_hash is not None}
+                    is_unsettled |= len(hashed) > 1 or any(each.has_raised for each in answers)
+                    is_divided |= bool(cluster.dissenting())
             waited_s = (stage.clock_ns() - began_ns) / 1e9
             if owed or is_divided:
                 if is_overdue(waited_s):
@@ -163,9 +194,11 @@ class StatusWatch:
                 break
             elif is_unsettled:
                 stage.sleep(AGAIN_S)
-        for status in statuses:
-            last = replace(status, waited_s=round(waited_s, 3), owed=owed.get(status.node))
-            append_status(self._run_dir, last)
+        waited_s = round(waited_s, 3)
+        ends = (
+            replace(it, waited_s=waited_s, owed=owed.get((it.node, it.group))) for it in statuses
+        )
+        append_statuses(self._run_dir, ends)
 
 
 def _without_time(status: Status) -> Status:

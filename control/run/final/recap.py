@@ -10,14 +10,17 @@ from typing import Final
 
 import msgspec
 
+from labrys.checkers.checker import Evidence
 from labrys.checkers.fault import FaultEvent
 from labrys.checkers.history import CHECKPOINT, PHASE, HistoryError, Phases, decode_op
 from labrys.checkers.long.pairing import OpenPairs
-from labrys.checkers.op import Op, OpDecoder
+from labrys.checkers.op import NEMESIS, Op, OpDecoder
 from labrys.checkers.run.facts.after_heal import AfterHeal
+from labrys.checkers.run.facts.roster import Roster
 from labrys.checkers.support.final_phases import FINAL_WRITES
 from labrys.control.scenario.scenario import Scenario
 from labrys.workloads.final_writes import Past
+from labrys.workloads.generator import MARKS
 
 _BATCH_LINES: Final = 256
 """Clients wait while a batch is read."""
@@ -35,10 +38,14 @@ class Recap:
         faults: Callable[[], Sequence[FaultEvent]],
         *,
         is_scripted: bool = False,
+        roster: Callable[[], Roster] = lambda: Roster(Evidence()),
     ) -> None:
-        """`faults` returns the ledger so far."""
+        """`faults` returns the ledger so far, and `roster` what the nodes have said so far."""
         self._faults = faults
+        self._roster, self._nodes = roster, scenario.client_nodes
         self._has_fault = False
+        self._has_nemesis_acted = False
+        """Until then, the ledger has at most a crash in the first start."""
         self._lines: list[bytes] = []
         self._decoder = OpDecoder()
         self._pairs = OpenPairs()
@@ -76,6 +83,7 @@ class Recap:
         for operation in self._pairs.rest():
             self._after.see(operation, self._phases.of(operation.invoke.index))
         self._pairs = OpenPairs()
+        self._after.learners = self._roster().learners(self._nodes)
         return self._after
 
     def past(self) -> Past:
@@ -93,9 +101,8 @@ class Recap:
             self._phases = Phases([*self._phases.marks, *marks])
         if FINAL_WRITES in self._phases.began_ns:  # `FinalWrites` has taken over.
             return
-        if not self._has_fault and (faults := self._faults()):
-            self._has_fault = True
-            self._after.see_faults(faults)
+        if not self._has_fault:
+            self._look_for_fault(ops)
         keys, see, phase_of = self._keys, self._after.see, self._phases.of
         for op in ops:
             if (key := op.key) is not None:
@@ -106,6 +113,12 @@ class Recap:
             for operation in self._pairs.ended_by(ops):
                 see(operation, phase_of(operation.invoke.index))
         self._past.read(ops)
+
+    def _look_for_fault(self, ops: Sequence[Op]) -> None:
+        self._has_nemesis_acted |= any(op.process == NEMESIS and op.f not in MARKS for op in ops)
+        if (self._has_nemesis_acted or not self._keys) and (faults := self._faults()):
+            self._has_fault = True
+            self._after.see_faults(faults)
 
     def _decoded(self, lines: list[bytes]) -> list[Op]:
         with suppress(msgspec.DecodeError, RecursionError):

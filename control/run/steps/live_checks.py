@@ -1,17 +1,16 @@
 """Ends a run at its first violation, and reconciles that with the checks at its end."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 
 from labrys.checkers.checker import Evidence
 from labrys.checkers.logs.checker import LogPatterns
-from labrys.checkers.long.long_history import LongHistory
 from labrys.checkers.op import NEMESIS, Op
 from labrys.checkers.run import liveness
 from labrys.checkers.status import by_node
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.judging import judge
 from labrys.control.judging.live import Onlooker
-from labrys.control.judging.live_stalls import LiveStalls
+from labrys.control.judging.live_stalls import stall_among
 from labrys.control.judging.rules import expiry
 from labrys.control.judging.rules.lifetimes import may_expire, starts_expiry
 from labrys.control.nemesis.ledger import read_ledger
@@ -19,7 +18,9 @@ from labrys.control.nemesis.timing.moves.marks import slow_times
 from labrys.control.run.deployment.deployment import Deployment
 from labrys.control.run.deployment.early_crashes import EarlyCrashes
 from labrys.control.run.steps.journal import Journal
+from labrys.control.run.steps.recording import Recording
 from labrys.control.run.steps.stop import Reason, Stop
+from labrys.control.store.files.roles import read_roles, voters_in
 from labrys.control.store.files.statuses import read_statuses
 from labrys.control.store.run_directory import RunDirectory
 from labrys.workloads.promises.workload import PromiseWorkload
@@ -32,33 +33,26 @@ class LiveChecks:
         self,
         deployment: Deployment,
         directory: RunDirectory,
-        recorded: Callable[[], LongHistory],
+        recording: Recording,
         journal: Journal,
         stop: Stop,
         *,
         standstills: Sequence[tuple[int, int]],
         to_the_end: bool,
     ) -> None:
-        """`recorded` returns the history so far. `standstills` grows during the run."""
+        """`standstills` grows during the run."""
         self._scenario = scenario = deployment.scenario
         self._deployment = deployment
         self._journal = journal
         self._stop = stop
-        self._crashes = EarlyCrashes(deployment, directory, recorded)
+        self._crashes = EarlyCrashes(deployment, directory, recording.so_far)
         self._ends_at_crash = not to_the_end
-        self._stalls: LiveStalls | None = None
+        self._directory = directory
+        self._standstills = standstills
         self._has_seen_stall = False
         self._marks: list[Op] = []
-        if scenario.progress_within_s:
-            self._stalls = LiveStalls(
-                judge.liveness_checker(scenario),
-                lambda: Evidence(
-                    [*read_ledger(directory.ledger)],
-                    standstills=[*standstills],
-                    statuses=by_node(read_statuses(directory.path)),
-                    slow_files=slow_times(self._marks),
-                ),
-            )
+        if recording.writes is not None:
+            recording.writes.on_long_wait = self._look_at_wait
         deployment.crashes.on_crash = self._end_at_crash
         self._onlooker = (
             None
@@ -92,16 +86,15 @@ class LiveChecks:
         if (onlooker := self._onlooker) is None:
             return
         onlooker.see(op)
-        if op.process == NEMESIS and self._scenario.spec.moves is not None:
+        if op.process != NEMESIS:
+            has_restarts = self._deployment.supervisor.restarts
+            if has_restarts and onlooker.is_open and (crash := self._crashes.look()):
+                onlooker.convict_crash(crash)
+            return
+        if self._scenario.spec.moves is not None:
             self._marks.append(op)
-        if op.process == NEMESIS and isinstance(self._scenario.workload, PromiseWorkload):
+        if isinstance(self._scenario.workload, PromiseWorkload):
             onlooker.look_now()  # Each episode has its own objects, so this costs little.
-        has_restarts = self._deployment.supervisor.restarts
-        if has_restarts and onlooker.is_open and op.is_client and (crash := self._crashes.look()):
-            onlooker.convict_crash(crash)
-        if self._stalls and onlooker.is_open and op.is_client and (stall := self._stalls.see(op)):
-            self._has_seen_stall = True
-            onlooker.convict_stall(stall)
         if starts_expiry(self._scenario, op):
             onlooker.close()
 
@@ -152,6 +145,20 @@ class LiveChecks:
     @property
     def _has_seen_crash(self) -> bool:
         return self._crashes.has_found or self._stop.detail(Reason.CRASH) is not None
+
+    def _look_at_wait(self, events: Sequence[Op]) -> None:
+        if (onlooker := self._onlooker) is None or not onlooker.is_open:
+            return
+        evidence = Evidence(
+            [*read_ledger(self._directory.ledger)],
+            standstills=[*self._standstills],
+            statuses=by_node(read_statuses(self._directory.path)),
+            slow_files=slow_times(self._marks),
+            voters=voters_in(read_roles(self._directory.path)),
+        )
+        if stall := stall_among(events, judge.liveness_checker(self._scenario), evidence):
+            self._has_seen_stall = True
+            onlooker.convict_stall(stall)
 
     def _end_at_crash(self, crash: str) -> None:
         if self._ends_at_crash:

@@ -9,7 +9,7 @@ from labrys.checkers.op import Op, OpType
 from labrys.checkers.support.fault_effects import COMMAND
 from labrys.control.clients.router import Router
 from labrys.control.clients.spacing import Spaced, Spacing
-from labrys.control.judging.rules.remarks import Awaited
+from labrys.control.judging.rules.remarks import Awaited, Remark
 from labrys.control.nemesis.events import commands
 from labrys.control.nemesis.timing.owed import (
     Owed,
@@ -91,14 +91,17 @@ class MainPhase:
         self._recording.mark(MAIN)
         if isinstance(timing := self._scenario.timing, Moves):
             return self._play_moves(timing, look_now)
-        played = self.interpreter.run(self._generator(), router=self.router, has_faults=True)
+        progress = self._progress()
+        source = self._generator(progress)
+        played = self.interpreter.run(source, router=self.router, has_faults=True)
+        self._note_few_rounds(progress.rounds, self._scenario.spec.fault_rounds)
         return played.nemesis_errors
 
     def play_until(self, paused: Paused, until_s: float) -> None:
         """Play for this long, and leave the rest in `paused`."""
         self._recording.mark(MAIN)
         until_ns = self._deployment.stage.clock_ns() + round(until_s * 1e9)
-        paused.play(self.interpreter, self._generator(), self.router, until_ns)
+        paused.play(self.interpreter, self._generator(self._progress()), self.router, until_ns)
 
     def resume(self, paused: Paused, journal: Journal) -> Sequence[str]:
         """Play the rest of a snapshot's main phase, and return the errors of the nemesis."""
@@ -108,7 +111,16 @@ class MainPhase:
         for op in paused.ops:
             self._recording.catch_up(op)
         own, self.interpreter, self.router = self.interpreter, paused.interpreter, paused.router
-        return paused.resume(self._generator(), own).nemesis_errors
+        progress = self._progress()
+        played = paused.resume(self._generator(progress), own, self._recording.catch_up_writes)
+        self._note_few_rounds(progress.rounds, self._scenario.spec.fault_rounds)
+        return played.nemesis_errors
+
+    def _note_few_rounds(self, played: int, asked: int | None) -> None:
+        """Leave a remark if the time limit has ended the phase before half of its rounds."""
+        taken_ns = self._deployment.stage.clock_ns() - self._recording.main_began_ns
+        if asked and 2 * played < asked and taken_ns >= self._scenario.spec.time_limit * 1e9:
+            self._recording.remark(Remark(rounds=(played, asked)))
 
     def _play_moves(self, timing: Moves, look_now: Callable[[], None]) -> Sequence[str]:
         """Play the moves with clients of their own."""
@@ -144,34 +156,36 @@ class MainPhase:
                 ask_status=deployment.leaders.ask_now,
                 in_need_of_restart=in_need_of_restart,
             ).play(timing.moves, look_now)
+        self._note_few_rounds(played.moves, len(timing.moves))
         self.interpreter.context = played.context  # no process that has been retired may come back
         return [*played.nemesis_errors, *([gates.failure] if gates and gates.failure else [])]
 
-    def _generator(self) -> Generator:
+    def _generator(self, progress: Progress) -> Generator:
         """Return the ops of the clients and of the nemesis, until the time limit."""
-        scheduled = self._scheduled()
+        scheduled = self._scheduled(progress)
         if not (kinds := commands.kinds_in(self._scenario.spec.faults)):
             return scheduled
         sender = self._deployment.nemesis.commands(kinds)
         return commands.WithCommands.of(scheduled, sender, self._recording.is_write)
 
-    def _scheduled(self) -> Generator:
-        """Return the same without the commands that follow the writes."""
+    def _progress(self) -> Progress:
         scenario, spec = self._scenario, self._scenario.spec
-        progress = Progress(
+        return Progress(
             self._recording.is_write,
             self._started_ns(),
             None if spec.fault_rounds is None else self._dead_after_s(),
             has_one_node=len(scenario.client_nodes) == 1,
             clients=spec.concurrency,
-            promised_s=scenario.progress_within_s,
+            watch=self._recording.writes,
         )
+
+    def _scheduled(self, progress: Progress) -> Generator:
+        """Return the ops without the commands that follow the writes."""
+        scenario, spec = self._scenario, self._scenario.spec
         both = scenario.timing.generator(scenario, self._deployment.nemesis, progress)
-        if scenario.progress_within_s and not spec.is_listed:
-            limits_ns = round(spec.op_timeout * 1e9), round(scenario.progress_within_s * 1e9)
-            both = Spaced(
-                both, Spacing(self._recording.is_write, *limits_ns, self._may_hold_faults)
-            )
+        if (writes := self._recording.writes) is not None and not spec.is_listed:
+            spacing = Spacing(writes, round(spec.op_timeout * 1e9), self._may_hold_faults)
+            both = Spaced(both, spacing)
         if (owed := self._owed()) is not None:
             rest = partial(Overtime, length_ns=0) if spec.regression else None
             return WithOwedFaults(both, owed, rest)
@@ -200,9 +214,11 @@ class MainPhase:
             return None
         steps = listed_steps(spec.fault_plan)
         is_elastic = is_real and bool(steps) and not spec.is_listed
-        if is_real and not spec.fault_plan:
+        if not spec.fault_plan:
             steps = first_steps(nemesis.generator(self._scenario.timing.timetable))
-        retries = Retries(lambda: nemesis.active.missed, is_for_each=is_elastic)
+        retries = Retries(
+            lambda: nemesis.active.missed, is_for_each=is_elastic, is_drawn=not spec.fault_plan
+        )
         return Owed(
             nemesis.by_f,
             steps,

@@ -6,9 +6,10 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from labrys.checkers.history import FAIL, INFO, OK, PHASE
+from labrys.checkers.history import FAIL, INFO, INVOKE, MAIN, OK, PHASE
 from labrys.checkers.long.long_history import LongHistory
 from labrys.checkers.op import NEMESIS, Op, OpType
+from labrys.control.clients.write_watch import WriteWatch
 from labrys.control.judging.rules.remarks import LOG, Remark
 from labrys.control.nemesis.ledger import read_ledger
 from labrys.control.run.deployment.deployment import Deployment
@@ -16,6 +17,7 @@ from labrys.control.run.final.recap import Recap
 from labrys.control.run.steps.capacity import Capacity
 from labrys.control.run.steps.journal import Journal
 from labrys.control.run.steps.stop import Reason, Stop
+from labrys.control.store.leaders import recorded_roster
 from labrys.control.store.recorder import Recorder
 from labrys.control.store.run_directory import RunDirectory
 
@@ -43,7 +45,9 @@ class Recording:
         self._watch = watch
         may_pack = deployment.scenario.spec.is_flat_out
         faults = partial(read_ledger, directory.ledger)
-        self.recap = Recap(deployment.scenario, faults)
+        self.recap = Recap(
+            deployment.scenario, faults, roster=partial(recorded_roster, directory.path)
+        )
         see = self.recap.see
         self._recorder = Recorder(path, is_prompt=False, may_pack=may_pack, see_line=see)
         self._capacity = (
@@ -53,6 +57,9 @@ class Recording:
         )
         if self._capacity is not None:
             self._capacity.warn_before_start()
+        limit_s = deployment.scenario.progress_within_s
+        self.writes = WriteWatch(limit_s) if limit_s else None
+        self.main_began_ns = 0
         self.failed_count = 0
         """The number of client operations that have not succeeded."""
 
@@ -61,11 +68,14 @@ class Recording:
 
         A client's operation may stay in memory until `flush`.
         """
-        is_write = self.is_write(op)
-        recorded = self._append(op, is_write=is_write)
+        is_client = op.is_client
+        is_write = is_client and not self._workload.has_no_effect(op)
+        recorded = self._append(op, is_client=is_client, is_write=is_write)
         if (leader := self._system._observed_leader) is not None:
             leader.see(recorded, is_write=is_write)
-        if op.type in (OK, FAIL, INFO) and op.is_client:
+        if self.writes is not None:
+            self.writes.see(recorded, is_write=is_write)
+        if is_client and op.type is not INVOKE:
             if is_write:
                 self._stage.note_write(has_succeeded=op.type is OK)
             elif self._promise and self._promise.is_condition(op.f):
@@ -82,7 +92,12 @@ class Recording:
 
     def catch_up(self, op: Op) -> None:
         """Append an operation from before a snapshot. The system and the stage have seen it."""
-        self._append(op, is_write=self.is_write(op))
+        self._append(op, is_client=op.is_client, is_write=self.is_write(op))
+
+    def catch_up_writes(self, op: Op) -> None:
+        """Show such an operation to `writes`, at its turn among the steps of the generator."""
+        if self.writes is not None:
+            self.writes.see(op, is_write=self.is_write(op))
 
     def mark(self, value: Any, f: str = PHASE) -> None:
         """Append an operation of the nemesis, by default the beginning of a phase."""
@@ -117,13 +132,15 @@ class Recording:
                 "was saved once there was space again"
             )
 
-    def _append(self, op: Op, *, is_write: bool) -> Op:
-        recorded, is_client = self._recorder.append(op), op.is_client
+    def _append(self, op: Op, *, is_client: bool, is_write: bool) -> Op:
+        recorded = self._recorder.append(op)
         if self._recorder.failure is not None or (not is_client and self._stage.is_real):
             self.flush()
         if is_client:
             self.failed_count += op.type in (FAIL, INFO)
             self._nemesis.see(recorded, is_write=is_write)
+        elif op.f == PHASE and op.value == MAIN:
+            self.main_began_ns = op.time
         if self._capacity is not None:
             self._capacity.see(recorded)
         self._watch(recorded)

@@ -1,4 +1,4 @@
-"""`roles.jsonl`: who led when, of a system with `events` or `leaders`.
+"""`roles.jsonl`: who led and who voted when, according to the methods of the system.
 
 It is written by the run, so that a page can be drawn without the user's code.
 """
@@ -31,17 +31,27 @@ class RoleChange(msgspec.Struct, frozen=True, omit_defaults=True):
     """Whether it was found by asking, and so happened somewhat earlier."""
     error: str | None = None
     """What `leaders` raised; such a line is of no node."""
+    group: str | None = None
+    """The Raft group in which the node has this role, if it has several."""
+    voters: tuple[str, ...] | None = None
+    """A new result of `members`; such a line is of no node either."""
 
 
 def append_roles(run_dir: Path, changes: Iterable[RoleChange]) -> None:
-    """Add lines to the file. They are only drawn, so a full disk is no error here."""
+    """Add lines to the file. A full disk is reported for the history, and not here."""
     with suppress(OSError), (run_dir / ROLES).open("ab") as file:
         file.write(msgspec.json.Encoder().encode_lines(map(_masked, changes)))
 
 
 def _masked(change: RoleChange) -> RoleChange:
-    role, error = (text and masked(text) for text in (change.role, change.error))
-    return msgspec.structs.replace(change, role=role, error=error)
+    role, error, group = (it and masked(it) for it in (change.role, change.error, change.group))
+    voters = change.voters and tuple(map(masked, change.voters))
+    return msgspec.structs.replace(change, role=role, error=error, group=group, voters=voters)
+
+
+def voters_in(changes: Iterable[RoleChange]) -> list[tuple[int, tuple[str, ...]]]:
+    """Return `Evidence.voters`."""
+    return [(change.time, change.voters) for change in changes if change.voters]
 
 
 def forget_roles(run_dir: Path) -> None:

@@ -14,10 +14,10 @@ T = TypeVar("T")
 Amount = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
 
 
-def append_sample(path: Path, sample: msgspec.Struct) -> None:
-    """Add a line to a file, unless the disk is full."""
+def append_sample(path: Path, *samples: msgspec.Struct) -> None:
+    """Add lines to a file, unless the disk is full."""
     with suppress(OSError), path.open("ab") as file:
-        file.write(msgspec.json.encode(sample) + b"\n")
+        file.write(msgspec.json.Encoder().encode_lines(samples))
 
 
 def read_samples(path: Path, kind: type[T], last_bytes: int | None = None) -> Iterator[T]:

@@ -1,6 +1,6 @@
 """`status.jsonl`: what the nodes of a system with `poll_raft_status` have answered."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any, Final
 
@@ -13,13 +13,18 @@ from labrys.control.store.files.samples import append_sample, read_samples
 STATUSES: Final = "status.jsonl"
 
 
-def append_status(run_dir: Path, status: Status) -> None:
-    """Add a line to the file, unless the disk is full."""
-    texts = {name: getattr(status, name) for name in ("role", "state_hash", "error")}
+def append_statuses(run_dir: Path, statuses: Iterable[Status]) -> None:
+    """Add lines to the file, unless the disk is full."""
+    if safe := [*map(_masked, statuses)]:
+        append_sample(run_dir / STATUSES, *safe)
+
+
+def _masked(status: Status) -> Status:
+    texts = {name: getattr(status, name) for name in ("role", "state_hash", "error", "group")}
     safe: dict[str, Any] = {name: masked(text) for name, text in texts.items() if text}
     if status.members:
         safe["members"] = {masked(name): votes for name, votes in status.members.items()}
-    append_sample(run_dir / STATUSES, msgspec.structs.replace(status, **safe))
+    return msgspec.structs.replace(status, **safe)
 
 
 def read_statuses(run_dir: Path) -> Iterator[Status]:

@@ -199,8 +199,10 @@ class RaftKv(ProcessSystem):
 
     def poll_raft_status(self, node: str) -> dict[str, Any] | None:
         """Return the part of the node's status that every Raft store can have."""
-        status = self.status(node)
-        return status and {name: status[name] for name in _OF_RAFT}
+        if not (status := self.status(node)):
+            return None
+        members = {name: name in status["voters"] for name in status["members"]}
+        return {name: status[name] for name in _OF_RAFT} | {"members": members}
 
     leaders = raft_status.leaders
 

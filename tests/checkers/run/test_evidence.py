@@ -3,10 +3,10 @@
 import pytest
 from tests.checkers.played_run import NODES, Played, is_read
 
-from labrys.checkers.history import HEAL
+from labrys.checkers.history import HEAL, History
 from labrys.checkers.run.coverage import FaultCoverage
 from labrys.checkers.run.evidence import NAME, Collector, Recorded, completed
-from labrys.checkers.run.facts.after_heal import Declared
+from labrys.checkers.run.facts.after_heal import AfterHeal, Declared
 from labrys.checkers.support.final_phases import FINAL_WRITES, REREADS
 from labrys.checkers.verdict import CheckResult, Verdict
 
@@ -97,6 +97,34 @@ def test_a_node_that_refers_its_clients_to_the_leader_needs_no_declaration(error
 def test_a_node_that_ends_with_another_error_is_not_a_follower(error):
     assert missing(evidence(refused_by_n2(error))) == ["nodes"]
     assert missing(evidence(refused_by_n2("not-leader", at_last=error))) == ["nodes"]
+
+
+@pytest.mark.parametrize(("voters", "lacks"), [(("n1", "n3"), []), (NODES, ["nodes"])])
+def test_a_learner_may_refuse_without_a_declaration(voters, lacks):
+    collector = Collector(Recorded(), is_read, NODES)
+    run = refused_by_n2("unsupported").op("read", "n3")
+    assert missing(run.judged(collector, voters=[(0, voters)])) == lacks
+
+
+@pytest.mark.parametrize(
+    ("error", "is_other_read", "is_stuck"),
+    [
+        ("locked", False, True),
+        ("locked", True, False),
+        ("held", False, False),
+        ("KeyError", False, False),
+    ],
+)
+def test_a_key_is_stuck_if_it_keeps_failing_while_no_other_is_read(error, is_other_read, is_stuck):
+    run = written().heal().op("read", key="c")
+    for number in range(20):
+        run.op("read", key="a", error=error)
+        if is_other_read and number == 12:
+            run.op("read", key="b")
+    history, after = History(run.ops), AfterHeal((), is_read, Declared())
+    for operation in history.operations:
+        after.see(operation, history.phases.of(operation.call))
+    assert (after.stuck_keys(10**9) or "").startswith("a cannot be read") is is_stuck
 
 
 def test_a_follower_has_to_serve_if_another_follower_does():

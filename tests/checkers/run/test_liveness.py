@@ -137,7 +137,7 @@ def test_a_limit_is_not_kept_if_faults_take_turns_at_a_minority():
     assert judged(run, progress_within_s=13).verdict is Verdict.VALID
 
 
-@pytest.mark.parametrize("reported", ["roles", "members"])
+@pytest.mark.parametrize("reported", ["roles", "members", "the method members"])
 @pytest.mark.parametrize(
     ("killed", "verdict"), [(["n2", "n3"], Verdict.VALID), (["n3", "n4", "n5"], Verdict.INVALID)]
 )
@@ -154,7 +154,22 @@ def test_only_voters_make_a_majority(reported, killed, verdict):
     }
     checker = Liveness(nodes, Traffic(is_read), progress_within_s=10)
     run = stalled().fault("kill", killed, 1, 13)
-    assert run.judged(checker, statuses=statuses).verdict is verdict
+    told = {"voters": [(0, NODES)]} if "method" in reported else {"statuses": statuses}
+    assert run.judged(checker, **told).verdict is verdict
+
+
+@pytest.mark.parametrize(
+    ("observed", "verdict"),
+    [
+        ({"steps": [["n1", "n2", "n3", "n4"], NODES]}, Verdict.INVALID),
+        ({"steps": [["n1", "n2", "n3", "n4"]], "refused": "timeout"}, Verdict.VALID),
+        ({}, Verdict.VALID),
+    ],
+)
+def test_the_removal_of_leaders_excuses_only_those_that_went(observed, verdict):
+    run = stalled().fault("membership", ["n5"], 1, 13, plan={"times": 2}, observed=observed)
+    checker = Liveness((*NODES, "n4", "n5"), Traffic(is_read), progress_within_s=10)
+    assert run.judged(checker).verdict is verdict
 
 
 @pytest.mark.parametrize(("applied", "verdict"), [(3, Verdict.VALID), (9, Verdict.INVALID)])

@@ -7,6 +7,7 @@ from labrys.checkers.fault import FaultEvent, FaultStage
 from labrys.checkers.history import History
 from labrys.checkers.run.raft_status import RaftStatus
 from labrys.checkers.status import Status
+from labrys.control.systems.builtin.nats import Nats
 
 SILENT = {"error": "no answer"}
 REFUSED = {"error": "ConnectionRefusedError"}
@@ -96,3 +97,12 @@ def test_a_finding_says_when_each_node_was_asked():
     (finding,) = judged(leads(2), follows(1) + leads(2)).findings
     assert finding.message == "Two leaders: n2 led in term 2 (its status at 3.0 s), and so did n1."
     assert [fact["at_ns"] for fact in finding.data["proof"]] == [10**9, 3 * 10**9]
+
+
+@pytest.mark.parametrize(("logged_by", "verdict"), [("n1", "valid"), ("n2", "invalid")])
+def test_a_replica_of_nats_that_resets_its_state_may_forget_its_term(logged_by, verdict):
+    answers = {"n1": follows(3) + follows(1), "n2": leads(3)}
+    statuses = {node: [Status(1, 0, node, **one) for one in answers[node]] for node in answers}
+    logs = {logged_by: ["[7] [WRN] Resetting stream cluster state for '$G > labrys'"]}
+    evidence = Evidence(logs=logs, statuses=statuses)
+    assert RaftStatus(Nats._forgetting_logs).check(History([]), evidence).verdict == verdict

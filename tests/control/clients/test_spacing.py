@@ -6,6 +6,7 @@ import pytest
 
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.control.clients.spacing import Spacing
+from labrys.control.clients.write_watch import WriteWatch
 from labrys.workloads.generator.context import NEMESIS_MASK
 
 SECOND = 10**9
@@ -31,8 +32,8 @@ FAILED = ended("write", 1, "busy")
     ],
 )
 def test_when_the_next_fault_waits(events, may_hold, held_s):
-    spacing = Spacing(lambda op: op.f != "read", SECOND, 20 * SECOND, lambda: may_hold)
+    spacing = Spacing(writes := WriteWatch(20), SECOND, lambda: may_hold)
     for event in events:
-        spacing.see(event)
+        writes.see(event, is_write=event.f != "read")
     masks = [spacing.held(SimpleNamespace(time=at * SECOND, clients=3))[0] for at in range(60)]
     assert [at_s for at_s, mask in enumerate(masks) if mask & NEMESIS_MASK] == [*held_s]

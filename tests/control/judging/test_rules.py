@@ -160,6 +160,12 @@ def test_only_a_cas_of_the_usual_form_shows_what_was_written(value, count):
     assert len([*_reads_of_unwritten_values(history_of(run))]) == count
 
 
+@pytest.mark.parametrize(("value", "count"), [([1, 2], 0), ([2], 0), (None, 0), ([1, 3], 1)])
+def test_an_expiry_explains_no_invented_element_of_a_list(value, count):
+    run = Played().op("append", value=1).op("append", value=2).op("read", value=value)
+    assert len([*_reads_of_unwritten_values(history_of(run))]) == count
+
+
 @pytest.mark.parametrize(("refusals", "found"), [(0, []), (30, ["stall"])])
 def test_an_expiry_that_explains_a_failed_recovery_hides_no_stall(refusals, found, tmp_path):
     (tmp_path / "db.py").write_text(EXPIRING)

@@ -135,3 +135,24 @@ def test_a_run_plays_a_late_pause_of_a_dead_node_twice_and_can_be_repeated(tmp_p
     assert pauses["applied"] > pauses["bit"] == 1
     again = as_recorded(RunDirectory(tmp_path / "latest"), env)
     assert 2 < again.fault_plan[-1].at_s < again.operations[-1].at_s < again.time_limit
+
+
+@pytest.mark.parametrize(
+    ("overlaps", "done", "is_drawn", "is_repeated"),
+    [
+        (True, {"bit": False}, True, True),
+        (False, {"bit": True, "no_leader": True}, True, True),
+        (True, {"bit": True}, True, False),
+        (False, {"bit": False}, True, False),
+        (True, {"bit": False}, False, False),
+    ],
+)
+def test_a_drawn_fault_that_had_no_chance_is_repeated_alone(
+    rig, overlaps, done, is_drawn, is_repeated
+):
+    retries, by_f = Retries(tuple, is_for_each=False, is_drawn=is_drawn), rig.nemesis.by_f
+    steps = [("pause", {"fault": 1, "bit": True})] * overlaps + [("kill", {"fault": 2, **done})]
+    for f, value in steps:
+        retries.see(by_f[f], generator.template(f), generator.template(f, value))
+    played = [step.f for step in retries.script() if isinstance(step, Op)]
+    assert played == (["resume"] * overlaps + ["start", "kill", "start"]) * is_repeated

@@ -10,6 +10,7 @@ import pytest
 
 from labrys.checkers.op import NEMESIS, Op, OpType
 from labrys.checkers.run.stats import OK_MIN
+from labrys.control.clients.write_watch import WriteWatch
 from labrys.control.nemesis.timing.pace import InRounds, Pace
 from labrys.control.nemesis.timing.progress import Progress
 from labrys.control.nemesis.timing.rounds import MixedRounds
@@ -60,6 +61,18 @@ class Store:
         return msgspec.structs.replace(op, value={**op.value, "bit": self._harmless_faults < 0}), 0
 
 
+class Watched(gen.Generator, frozen=True):
+    child: gen.Generator
+    watch: WriteWatch
+
+    def op(self, ctx):
+        return (step := self.child.op(ctx)) and (step[0], Watched(step[1], self.watch))
+
+    def update(self, ctx, event):
+        self.watch.see(event, is_write=True)
+        return Watched(self.child.update(ctx, event), self.watch)
+
+
 def played(
     store: Store,
     *kinds: Any,
@@ -71,11 +84,13 @@ def played(
     **more: Any,
 ) -> list[Op]:
     clients = gen.clients(gen.repeat(gen.template("write")))
-    progress = Progress(lambda op: True, -start_s * SECOND, promised_s=promised_s)
+    watch = WriteWatch(promised_s) if promised_s else None
+    progress = Progress(lambda op: True, -start_s * SECOND, watch=watch)
     pace = Pace(progress, random.Random(seed), rate=20, keeps_rate=keeps_rate)
     steps = MixedRounds(kinds, Timetable(5.0, rounds=rounds, **more), str(seed), pace).steps()
     both = InRounds(clients, pace, steps)
-    return simulate(both, clients=3, system=store, seed=seed, ops_max=20_000)
+    source = Watched(both, watch) if watch else both
+    return simulate(source, clients=3, system=store, seed=seed, ops_max=20_000)
 
 
 def faults(history: list[Op]) -> list[Op]:

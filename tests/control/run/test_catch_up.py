@@ -110,6 +110,20 @@ def test_a_follower_with_damaged_files_need_not_catch_up(tmp_path):
     assert (result.verdict, result.summary[-15:]) == ("valid", "to catch up: n3")
 
 
+@pytest.mark.parametrize(("until_s", "verdict"), [(60, "valid"), (1000, "invalid")])
+def test_a_follower_that_a_fault_has_emptied_has_to_catch_up(tmp_path, until_s, verdict):
+    plan = FaultEvent(1, FaultStage.PLANNED, 0, "new-disk", ("n3",), {"forgets": True})
+    faults = [plan, FaultEvent(1, FaultStage.UNDONE, 10**10, "new-disk")]
+    cluster = Cluster(lambda at_s: {"applied": 0} if at_s < until_s else {})
+    assert judged(tmp_path, cluster, faults).verdict == verdict
+
+
+def test_several_leaders_without_a_term_are_not_said_to_have_caught_up(tmp_path):
+    cluster = Cluster(lambda at_s: {})
+    cluster.poll_raft_status = lambda node: {"role": "leader", "applied": int(node[1]) * 9}
+    assert "not checked whether the nodes catch up" in judged(tmp_path, cluster).summary
+
+
 @pytest.mark.parametrize(
     ("members", "third", "kinds"),
     [
@@ -142,7 +156,7 @@ def test_a_method_that_hangs_is_given_up_and_named(monkeypatch):
     released = threading.Event()
     statuses = Cluster(lambda at_s: released.wait() and {})._labrys_statuses(["n3"])
     released.set()
-    assert statuses["n3"].error == "poll_raft_status did not return within 0.01 s"
+    assert statuses[0].error == "poll_raft_status did not return within 0.01 s"
 
 
 def test_the_leader_with_the_highest_ballot_comes_first():

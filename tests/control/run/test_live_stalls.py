@@ -11,8 +11,8 @@ from labrys.checkers.history import read_history
 from labrys.checkers.logs.checker import LogPatterns
 from labrys.checkers.verdict import CheckResult, Verdict
 from labrys.control.cli.main import main
-from labrys.control.judging.live_stalls import LiveStalls
 from labrys.control.nemesis.timing.moves.marks import slow_times
+from labrys.control.run.steps import live_checks
 
 pytestmark = pytest.mark.integration(needs="simulator")
 
@@ -78,8 +78,7 @@ def test_a_wait_without_a_healthy_majority_ends_nothing(tmp_path):
 
 
 def test_a_stall_that_the_final_check_does_not_confirm_is_no_verdict(tmp_path, monkeypatch, capsys):
-    init = LiveStalls.__init__
-    monkeypatch.setattr(LiveStalls, "__init__", lambda self, test, _: init(self, test, Evidence))
+    monkeypatch.setattr(live_checks, "Evidence", lambda *_, **__: Evidence())
     with pytest.raises(SystemExit) as ended:  # Without the faults, every node seems healthy.
         main(command(tmp_path, "all"))
     assert ended.value.code == 0
@@ -87,8 +86,7 @@ def test_a_stall_that_the_final_check_does_not_confirm_is_no_verdict(tmp_path, m
 
 
 def test_a_stall_that_is_not_confirmed_hides_no_other_finding(tmp_path, monkeypatch, capsys):
-    init = LiveStalls.__init__
-    monkeypatch.setattr(LiveStalls, "__init__", lambda self, test, _: init(self, test, Evidence))
+    monkeypatch.setattr(live_checks, "Evidence", lambda *_, **__: Evidence())
     monkeypatch.setattr(LogPatterns, "check", lambda *_: CheckResult(Verdict.INVALID, "a crash"))
     with pytest.raises(SystemExit) as ended:
         main(command(tmp_path, "all"))

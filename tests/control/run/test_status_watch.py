@@ -19,7 +19,7 @@ class Nodes:
         raise NotImplementedError
 
     def _labrys_statuses(self, nodes):
-        found = {node: Status(1, 0, node, role="follower", term=self.term) for node in nodes}
+        found = [Status(1, 0, node, role="follower", term=self.term) for node in nodes]
         while self.meanwhile:
             self.meanwhile.pop()()
         return found

@@ -119,6 +119,7 @@ class ApplicationRounds(TakingTurns):
                 self._has_hung = not (yield from load.retry_unanswered())
             if (self._are_jobs_stuck or self._has_hung) and self._has_shown_enough():
                 break  # A later fault could restart the program, and so hide its bug.
+            pace.progress.rounds += 1
             if number % _RACE_EVERY == 0 and number < rounds:
                 share_s = _RACE_S * min(_RACE_EVERY, rounds - number) * self._rng.uniform(0.5, 1.5)
                 yield from load.race(pace.rate * share_s)
