@@ -85,7 +85,7 @@ def set_up(
 ) -> None:
     """Load the user's file and make the system. `variables` is the table of `_from_host`."""
     global _name, _system
-    _name = name
+    _name, ProcessSystem._is_in_simulation = name, True
     env: Any = _Place(env_name, hosts, homes, ports or {})
     if is_file(name):
         read_on_demand(variables, partial(_call_labrys, "env._variables"))

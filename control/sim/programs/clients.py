@@ -54,14 +54,17 @@ class ClientMachine(OwnMachine):
         """Call a function of the program. Returns its result, or raises its error."""
         return self.call_within(math.inf, name, args, more)
 
-    def call_within(self, within_s: float, name: str, args: Any, more: Any) -> Any:
+    def call_within(
+        self, within_s: float, name: str, args: Any, more: Any, late: Exception | None = None
+    ) -> Any:
+        """The same with a time limit, after which it raises `late`."""
         if self.process is None:
             self.has_exited()
         self._last_call += 1
         done, answer = self._calls[self._last_call] = Signal(), []
         self.process.add_event("call", self._last_call, pickle.dumps((name, args, more)))
         if not self.world.wait(done, within_s * SECOND_NS):
-            raise ClusterError(
+            raise late or ClusterError(
                 f"it did not return within {within_s:g} s; give its requests a timeout"
             )
         outcome, *facts = pickle.loads(answer[0])

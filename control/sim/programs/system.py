@@ -16,6 +16,7 @@ from labrys.control.systems.clients.asking import asking_methods
 from labrys.control.systems.process_system import Access, ProcessSystem
 from labrys.control.systems.registry import find_system
 from labrys.control.systems.roles.stack import Stack, as_written, parts_of
+from labrys.control.systems.user_code import hanging
 from labrys.control.systems.user_code.file_names import is_file, split
 from labrys.control.systems.user_code.own_file import CAPABILITIES
 
@@ -61,7 +62,11 @@ def _remote(function: str, *first: str) -> Callable[..., Any]:
             more["give_up"] = bool
         if self.damaged:
             self.env.clients.call("_set_damaged", sorted(self.damaged))
-        return self.env.clients.call(function, *first, *args, **more)
+        if (method := first[-1]) not in hanging.METHODS:
+            return self.env.clients.call(function, *first, *args, **more)
+        within_s = hanging.limit_s(method, self.healthy_within_s)
+        late = hanging.hanging(method, within_s)
+        return self.env.clients.call_within(within_s, function, (*first, *args), more, late)
 
     return call
 

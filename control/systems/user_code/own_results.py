@@ -5,11 +5,13 @@ a cluster that never gets healthy.
 """
 
 import functools
+import inspect
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from labrys.control.errors import UsageError
 from labrys.control.systems.process_system import ProcessSystem
+from labrys.control.systems.user_code import hanging
 
 
 class _Result(NamedTuple):
@@ -57,6 +59,8 @@ _RESULTS: Final[Mapping[str, _Result]] = {
 def check_results(system: type[ProcessSystem], place: Callable[[str], str]) -> None:
     """Let the methods of a class raise UsageError for a result that labrys cannot use.
 
+    Those that ask the nodes also get a time limit.
+
     `place` says in which file and line a method stands.
     """
     for name, wanted in _RESULTS.items():
@@ -68,6 +72,9 @@ def check_results(system: type[ProcessSystem], place: Callable[[str], str]) -> N
             setattr(system, name, type(method)(_checked(method.__func__, wanted, who)))
         elif callable(method):
             setattr(system, name, _checked(method, wanted, who))
+    for name in hanging.METHODS:
+        if inspect.isfunction(method := vars(system).get(name)):
+            setattr(system, name, _limited(name, method))
     judges = system.checkers()
     if not isinstance(judges, Collection) or not all(hasattr(judge, "check") for judge in judges):
         raise UsageError(
@@ -82,5 +89,16 @@ def _checked(method: Callable[..., Any], wanted: _Result, who: str) -> Callable[
         if not wanted.fits(result):
             raise UsageError(f"{who} must return {wanted.told}, not {result!r:.100}")
         return result
+
+    return call
+
+
+def _limited(name: str, method: Callable[..., Any]) -> Callable[..., Any]:
+    @functools.wraps(method)
+    def call(system: ProcessSystem, *args: Any, **named: Any) -> Any:
+        whole = functools.partial(method, system, *args, **named)
+        if system._is_in_simulation:
+            return whole()
+        return hanging.call_within(hanging.limit_s(name, system.healthy_within_s), name, whole)
 
     return call

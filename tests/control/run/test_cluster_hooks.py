@@ -98,3 +98,66 @@ def test_the_built_in_store_reports_through_the_same_hook(tmp_path):
     assert checkers["raft-status"]["verdict"] == "valid"
     assert "state hashes agree" in checkers["raft-status"]["summary"]
     assert any(row.kind == "status" and "leader, term" in row.text for row in table(path))
+
+
+def variant(folder, members):
+    """Return the system with further members of its class."""
+    shutil.copytree(JOINED.parent, folder, dirs_exist_ok=True)
+    (path := folder / "variant.py").write_text(f"import joined\nclass Db(joined.Joined):{members}")
+    return path
+
+
+GROUPS = """
+    def poll_raft_status(self, node):
+        other = {"role": "leader" if node == "n2" else "follower", "term": [2, 2**64 - 1]}
+        return {"meta": super().poll_raft_status(node), "<data>": other | {"commit": 2**64 - 1}}
+"""
+
+
+@pytest.mark.parametrize("env", ["sim", REAL[0]])
+def test_the_table_has_the_fields_of_each_group(tmp_path, env):
+    system = variant(tmp_path, GROUPS)
+    code, checkers, path = run(tmp_path, "--faults", "none", "--nodes", "3", system=system, env=env)
+    assert (code, checkers["raft-status"]["summary"][:13]) == (0, "2 Raft groups")
+    rows = [*table(path)]
+    led = {(row.raft_group, row.node) for row in rows if row.kind == "leader"}
+    assert led == {("meta", "n1"), ("<data>", "n2")}
+    assert {row[-7:] for row in rows if row.kind == "status" and row.node == "n2"} == {
+        ("meta", "follower", 2, None, 7, "a", None),
+        ("<data>", "leader", 2, None, None, None, None),
+    }
+
+
+@pytest.mark.parametrize(("target", "voters"), [("minority", {0, 1}), ("majority", {2, 3})])
+def test_targets_are_counted_among_the_members(tmp_path, target, voters):
+    system = variant(tmp_path, "\n    def members(self): return ['n1', 'n2', 'n3']")
+    words = ("--faults", f"pause:{target}", "--nodes", "5", "--fault-interval", "0.1")
+    _, _, path = run(tmp_path, *words, system=system)
+    hit = [row.node.split(",") for row in table(path) if row.kind == "fault"]
+    assert len(hit) > 10
+    assert {sum(node <= "n3" for node in nodes) for nodes in hit[1:]} <= voters
+
+
+@pytest.mark.parametrize("env", ["sim", REAL[0]])
+def test_a_method_leaders_that_hangs_is_named(tmp_path, env):
+    system = variant(tmp_path, "\n    def leaders(self): __import__('time').sleep(10**6)")
+    plan = "[{at_s: 1, hold_s: 1, kind: pause, options: {targets: [leader]}}]"
+    code, checkers, _ = run(tmp_path, "--fault-plan", plan, "--nodes", "3", system=system, env=env)
+    assert (code, "leaders() did not return within 15 s" in checkers["coverage"]["hint"]) == (
+        3,
+        True,
+    )
+
+
+def test_a_health_check_that_hangs_is_named(tmp_path):
+    system = variant(tmp_path, "\n    def health(self, node): __import__('time').sleep(10**6)")
+    words = ("--system", str(system), "--env", "sim", "--nodes", "1", "--runs-dir", str(tmp_path))
+    done = labrys("test", *words)
+    assert done.returncode == 4
+    assert "health() did not return within 60 s" in done.stdout + done.stderr
+
+
+@pytest.mark.parametrize(("rounds", "is_told"), [("1", False), ("99", True)])
+def test_a_run_says_if_it_played_few_of_its_rounds(tmp_path, rounds, is_told):
+    _, checkers, _ = run(tmp_path, "--faults", "pause", "--fault-rounds", rounds, "--nodes", "3")
+    assert ("of 99 rounds began within 3 s" in str(checkers.get("rounds"))) is is_told
