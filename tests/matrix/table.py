@@ -51,7 +51,7 @@ ROWS = {
     "no replication": Row("no-replication", LEADER, "invalid: divergence", EVENTUAL),
     "no flaw, leader": Row("none", LEADER, VALID),
     "wrong leaders()": Row("wrong-leaders", LEADER, "unknown: faults"),
-    "unreadable key": Row("unreadable-key", LEADER, "unknown: keys"),
+    "unreadable key": Row("unreadable-key", LEADER, "invalid: not-recovered"),
     "own checker": Row("internal-error", KILL, "invalid: own"),
 }
 EVIDENCE = {

@@ -6,7 +6,7 @@ Commands and the pytest fixture both end in this way.
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import msgspec
 
@@ -31,6 +31,10 @@ from labrys.control.run.steps.stop import Reason, Stop
 from labrys.control.run.steps.timeouts import Timeouts
 from labrys.control.scenario.scenario import Scenario
 from labrys.control.store.run_directory import RunDirectory
+
+_STUCK_SHARE: Final = 0.4
+"""A key is stuck if it has failed for this part of the time limit, since another was first read.
+At least half of the limit is left after such a read."""
 
 
 class FinalClients(NamedTuple):
@@ -154,8 +158,12 @@ def _read(
     lost = nodes.lost()
     with _waiting_for(nodes):
         after = reads.read(nodes.patience_s(timeouts.final_s), lost, clients.router(lost))
-    if after is not None and not stop.is_set() and after.has_stopped_serving():
+    if after is None or stop.is_set():
+        return after
+    if after.has_stopped_serving():
         nodes.has_failed(after.silent_in_words(), doubt=after.mistake() or "")
+    elif stuck := after.stuck_keys(_STUCK_SHARE * timeouts.final_s * 1e9):
+        nodes.has_failed(dict.fromkeys(sorted(after.answering), stuck), doubt=after.mistake() or "")
     return after
 
 

@@ -123,7 +123,7 @@ class FinalReads:
             probes = self._probes(after)
             attempt, glance = partial(_attempt, calls, probes), partial(_glance, calls, probes)
             if not (probes and patience.outlast(Awaited.RECOVERY, attempt, glance)):
-                break
+                return self._after_heal()
             lacks = after.unread(), after.silent().keys()
             if after.unread() and not isinstance(self._workload, PromiseWorkload):
                 calls.play(self._reads(after.unread()))

@@ -67,8 +67,8 @@ _HASTY_PAUSE_SHARE: Final = 3.0
 """The same in a hasty run, which thus covers six hours with fewer than ten pauses."""
 _UNSKIPPED_EVENTS: Final = 200
 """A pause is simulated exactly until it has cost this many events. The rest of it is skipped."""
-_IDLE_EVENTS: Final = 2000
-"""If time must not be skipped, the wait ends when one pause costs this many events."""
+_IDLE_EVENTS: Final = 5000
+"""A recovery is simulated exactly until one pause costs this many events."""
 
 
 class Waiting:
@@ -196,7 +196,7 @@ class Waiting:
         waited_s = round(self.now_s - self._began_s[awaited], 3)
         wait = Wait(awaited, ending, waited_s, limit.allowed_s)
         self._remark(Remark(wait=wait))
-        if ending is not EndOfWait.IN_TIME:
+        if ending not in (EndOfWait.IN_TIME, EndOfWait.AFTER_SKIPPING):
             self.failed[awaited] = wait
 
 
@@ -232,20 +232,27 @@ class Patience(Waiting):
             # A service that only comes back when TCP gives up has hung.
             ends_s = self.now_s - began_s + self._stage.retransmits_for_s() - _BEFORE_TCP_S
             limit = limit._replace(allowed_s=min(limit.allowed_s, max(ends_s, LATE_S)))
-        must_not_skip = awaited is Awaited.RECOVERY and self._has_quorum_role
+        is_recovery, ending = awaited is Awaited.RECOVERY, EndOfWait.IN_TIME
+        must_not_skip = is_recovery and self._has_quorum_role
         if self.hurries():
             limit = _Limit(self.now_s - began_s if must_not_skip else limit.allowed_s, 0)
             is_over = self._repeat(lambda: attempt(False), began_s, limit.allowed_s)
             is_over = is_over or attempt(True)
         elif must_not_skip:
             is_over = self._repeat_without_skipping(attempt, began_s, limit.allowed_s)
+            is_over = is_over or (not self._give_up() and attempt(True))
             limit = limit if is_over else _Limit(self.now_s - began_s, 0)
+        elif is_recovery:
+            is_over = self._repeat_without_skipping(attempt, began_s, limit.allowed_s)
+            is_over, skipped_s = is_over or attempt(False), self._skipped_s
+            is_over = is_over or self._repeat(lambda: attempt(False), began_s, limit.allowed_s)
+            is_over = is_over or (not self._give_up() and attempt(True))
+            ending = ending if self._skipped_s == skipped_s else EndOfWait.AFTER_SKIPPING
         else:
             is_over = self._repeat(lambda: attempt(False), began_s, limit.allowed_s - LATE_S)
             if not (is_over or self._give_up()):
                 self.idle(LATE_S, math.inf)
                 is_over = attempt(True)
-        ending = EndOfWait.IN_TIME
         if not is_over:
             is_late = glance is not None and self._repeat(glance, began_s, limit.watched_s)
             ending = EndOfWait.TOO_LATE if is_late else EndOfWait.NEVER
@@ -338,15 +345,19 @@ class Patience(Waiting):
     def _repeat_without_skipping(
         self, attempt: Callable[[bool], bool], began_s: float, limit_s: float
     ) -> bool:
-        """Wait for `LATE_S`, and then up to the limit for as long as that costs little."""
+        """Wait for `LATE_S`, and then up to the limit for as long as that costs little.
+
+        The last pause is not followed by an attempt.
+        """
         while not self._give_up():
             waited_s = self.now_s - began_s
             pause_s = max(_PAUSE_MIN_S, min(waited_s * _PAUSE_SHARE, limit_s - waited_s))
             events_max = math.inf if waited_s < LATE_S else _IDLE_EVENTS
             passed_s = self._stage.idle(pause_s, events_max)
-            is_last = passed_s < pause_s or waited_s + pause_s >= limit_s
-            if (is_over := attempt(is_last)) or is_last:
-                return is_over
+            if passed_s < pause_s or waited_s + pause_s >= limit_s:
+                break
+            if attempt(False):
+                return True
         return False
 
     def _outlast_unhealthy(

@@ -60,6 +60,21 @@ def test_a_slower_recovery_fails_and_says_whether_it_came(
         assert "It never recovered in 6 hours" in finding["message"]
 
 
+@pytest.mark.parametrize(
+    ("settings", "verdict", "says"),
+    [
+        ({"locked_for": 100}, "valid", "the recovery took"),
+        ({"locked_for": 10**9}, "invalid", "k0 cannot be read"),
+        ({"locked_for": 10**9, "heartbeat": 0.01}, "unknown", "only once labrys had skipped time"),
+    ],
+    ids=["slow", "stuck", "stuck, and too busy to wait for"],
+)
+def test_skipped_time_cures_no_stuck_key(tmp_path, settings, verdict, says):
+    results = run_tickets(tmp_path, BUILT_IN, settings, **KILLED)
+    assert results["verdict"] == checked_again(tmp_path) == verdict
+    assert says in str(results["checkers"])
+
+
 @pytest.mark.parametrize("limit", ["healthy_within_s = 40", "progress_within_s = 40"])
 def test_a_stated_limit_is_strict(tmp_path, limit):
     results = run_tickets(tmp_path, "totals", {"closed_for": 600}, limit, **KILLED)

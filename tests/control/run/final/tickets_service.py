@@ -23,6 +23,8 @@ DEFAULTS = {
     "starts_after": 0,  # The first start takes this long.
     "closed_for": 0,  # After a restart, it refuses all requests for this long.
     "read_only_for": 0,  # The same for writes.
+    "locked_for": 0,  # After a restart, k0 is locked for this long, or until a heartbeat is late.
+    "heartbeat": 3,  # The interval between those heartbeats.
     "mails_after": 0,  # The job of a ticket is done after this time.
     "mails_until": math.inf,  # BUG: later tickets are never mailed.
     "mails_again_after": math.inf,  # BUG: the mail counts as unsent from this age on...
@@ -70,6 +72,8 @@ def answer(method, key, body):
     refuses_for = max(settings["closed_for"], settings["read_only_for"] * (method != "GET"))
     if is_restart and now < started_at + refuses_for:
         return 503, None
+    if is_restart and key.endswith("k0") and now < started_at + settings["locked_for"]:
+        return 503, None
     if not key:
         return 200, [*filter(None, map(current, tickets))]
     if method == "PUT":
@@ -109,6 +113,15 @@ def wake_at_each(period):
         time.sleep(period - time.time() % period)
 
 
+def keep_session():
+    while settings["locked_for"]:
+        before = time.monotonic()
+        time.sleep(settings["heartbeat"])
+        if time.monotonic() > before + settings["heartbeat"] + 10:
+            settings["locked_for"] = 0
+
+
+threading.Thread(target=keep_session, daemon=True).start()
 period = min(settings["resets_every"], settings["wipes_every"])
 threading.Thread(target=wake_at_each, args=[period], daemon=True).start()
 sweep("at-start")
