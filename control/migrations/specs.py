@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from labrys.checkers.fault_kinds import KINDS
 
 _BEFORE_0_5: Final = re.compile(rb"# labrys 0\.[1-4]\.")
+_BEFORE_0_7: Final = re.compile(rb"# labrys 0\.[1-6]\.")
 """The first line of their specs."""
 _OTHER_TIMINGS: Final = ("moves", "fault_rounds")
 _SHAPES: Final = (
@@ -24,16 +25,22 @@ _SPELLED_OUT = re.compile(r"(?<=tmp)(?:(?=[a-z_]*\\?#)(?:\\?#|[a-z_]){2,8}|[a-z_
 def with_earlier_shapes(fields: Mapping[str, Any], spec: Path) -> dict[str, Any]:
     """Return the fields of a run's spec, with the order of partitions that the run had.
 
-    A simulated run is repeated from its seed. The default schedule now isolates the leader one turn
-    sooner, unless a test names its shapes. So such a spec is read as if it named them all.
+    A simulated run is repeated from its seed. Since 0.5, the default schedule isolates the leader
+    one turn sooner, unless a test names its shapes. Since 0.7 it has a further shape.
     """
     faults = fields.get("faults")
     given = {str(kind): {} for kind in faults} if isinstance(faults, list) else faults
     options = given.get("partition") if isinstance(given, dict) else None
     is_drawn_again = fields.get("env") == "sim" and not any(map(fields.get, _OTHER_TIMINGS))
-    if not (given and isinstance(options, dict) and is_drawn_again and _is_before_0_5(spec)):
+    if not (given and isinstance(options, dict) and is_drawn_again):
         return dict(fields)
-    return {**fields, "faults": {**given, "partition": {"shapes": [*_SHAPES], **options}}}
+    if _begins_with(_BEFORE_0_5, spec):
+        options = {"shapes": [*_SHAPES], **options}
+    elif _begins_with(_BEFORE_0_7, spec) and "shapes" not in options and _may_have_one_link(fields):
+        options = {"without": ["leader-one-link"], **options}
+    else:
+        return dict(fields)
+    return {**fields, "faults": {**given, "partition": options}}
 
 
 def without_read_only(spec: Any) -> Any:
@@ -70,9 +77,14 @@ def migrated_pattern(stored: str) -> str:
     return stored if today == stored else f"{stored}|{today}"
 
 
-def _is_before_0_5(spec: Path) -> bool:
+def _may_have_one_link(fields: Mapping[str, Any]) -> bool:
+    has_schedule = not fields.get("fault_plan") and fields.get("fault_timing") != "application"
+    return has_schedule and fields.get("nodes") not in (1, 2, 3)
+
+
+def _begins_with(line: re.Pattern[bytes], spec: Path) -> bool:
     with suppress(OSError), spec.open("rb") as file:  # Whoever needs the file reports that.
-        return _BEFORE_0_5.match(file.readline()) is not None
+        return line.match(file.readline()) is not None
     return False
 
 

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-RELEASE: Final = "0.6.0"
+RELEASE: Final = "0.7.0"
 """This version; here, because looking it up in the installed package would slow every start."""
 
 

@@ -15,6 +15,7 @@ from typing import Final, NamedTuple
 from labrys.control.hunt.strategies import (
     episodes,
     full,
+    holds,
     maintenance,
     moves,
     pairs,
@@ -76,6 +77,7 @@ _NOT_MOVES: Final = (*NOT_WITH_MOVES, "time_limit", UNDER_LOAD)
 _NOT_ROUNDS: Final = ("moves", UNDER_LOAD, APPLICATION, "fault_plan")
 _NOT_LOADED: Final = (*_NOT_SHORT, "fault_timing", "fault_rounds", "time_limit", "rate")
 _NOT_FULL: Final = (*_OWN_TIMING, APPLICATION, "fault_plan", "fault_rounds", "operations", "rate")
+_NOT_HELD: Final = (*_NOT_SHORT, "fault_timing", "fault_rounds", "time_limit")
 
 MOVES: Final = Strategy("moves", moves.draw, moves.fits, _NOT_MOVES, moves.workloads)
 CRASHES: Final = Strategy("crashes", moves.crashes, moves.can_crash, _NOT_MOVES, moves.workloads)
@@ -91,6 +93,7 @@ ROUNDS: Final = Strategy("rounds", rounds.draw, Subject.kinds, _NOT_ROUNDS, roun
 TOURS: Final = Strategy("tours", tours.draw, tours.fits, (*_NOT_ROUNDS, "pivots"))
 STEADY: Final = Strategy("steady", steady.draw, lambda subject: True, (*_OWN_TIMING, APPLICATION))
 FULL: Final = Strategy("full", full.draw, full.fits, _NOT_FULL)
+HOLDS: Final = Strategy("holds", holds.draw, holds.fits, _NOT_HELD)
 EPISODES: Final = "episodes"
 _QUICK, _CLUSTER = Has.QUICK_ANSWERS, Has.ONLY_PEERS
 
@@ -150,6 +153,7 @@ TABLE: Final = (
     _small(episodes.HOURS, unless=_CLUSTER | Has.DEPENDENCY),
     *_STORAGE,
     _small(episodes.RACING_CRASHES, Has.SIMULATOR, unless=_CLUSTER | Has.DEPENDENCY),
+    Row(HOLDS, _QUICK | _CLUSTER),
     *_PROTOCOL,
     Row(FULL, unless=_CLUSTER),
     _small(episodes.RACES),

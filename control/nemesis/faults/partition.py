@@ -2,6 +2,7 @@
 
 import random
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from itertools import chain
 from typing import Any, ClassVar, Final
 
 import msgspec
@@ -33,10 +34,12 @@ RANDOM_SHAPES: Final[Mapping[str, Callable[[Sequence[str], random.Random], Grudg
 }
 """Shapes that are drawn from the random stream alone."""
 
+ONE_LINK: Final = "leader-one-link"
 LEADER_SHAPES: Final[Mapping[str, Callable[[Sequence[str], str], Grudge]]] = {
     "isolate-leader": grudges.isolate,
     "leader-deaf": grudges.deaf,
     "leader-mute": grudges.mute,
+    ONE_LINK: grudges.one_link,
 }
 """Shapes around the current leader."""
 
@@ -51,7 +54,12 @@ GROUPS: Final = (
 """Each group comes up once per round: six faults, a minute at the default interval."""
 
 SHAPES: Final = tuple(shape for group in GROUPS for shape in group)
+_ALL_SHAPES: Final = (*SHAPES, ONE_LINK)
 
+ONE_LINK_NODES_MIN: Final = 4
+"""Among fewer nodes, a leader with one link has a quorum, as in `bridge`."""
+_ONE_LINK_TURN: Final = 3
+"""A schedule whose test names no shapes inserts that shape into each round, at this place."""
 ISOLATE_LEADER: Final = "isolate-leader"
 _ISOLATED_BY_TURN: Final = 2
 """The leader is isolated in this turn at the latest, counted from 0. Fault plans and stored runs
@@ -59,7 +67,7 @@ depend on this order."""
 _BY_DEFAULT_TURN: Final = 1
 """The same in a schedule whose test names no shapes: within 20 s at the default interval."""
 _ISOLATE_ONE: Final = "isolate-one"
-_OF_THREE: Final = ("majorities-ring", "bridge")
+_OF_THREE: Final = ("majorities-ring", "bridge", ONE_LINK)
 """Shapes that cut nothing among fewer nodes."""
 REJECTS: Final = "rejects"
 """In a plan: connecting across the partition fails with "No route to host", instead of hanging."""
@@ -72,7 +80,9 @@ class PartitionOptions(Options, frozen=True, forbid_unknown_fields=True, kw_only
     shapes: tuple[str, ...] = SHAPES
     """Partition shapes, e.g. halves or isolate-leader. The groups of shapes take turns. Write
     `db.halves` for a shape within a role, `app/db` to separate two roles or nodes, and `app/to/db`
-    to block only one direction."""
+    to block only one direction. With four or more nodes, the default includes leader-one-link."""
+    without: tuple[str, ...] = ()
+    """Shapes to leave out."""
     at: tuple[str, ...] | None = None
     """The events that can trigger the partition, as for `kill`. They are awaited on the nodes that
     it cuts off. The default is `time`."""
@@ -88,9 +98,13 @@ class PartitionOptions(Options, frozen=True, forbid_unknown_fields=True, kw_only
         super().check(nodes)
         event_options.options_among(self).check(None)
         if not self.shapes:
-            raise UsageError(f"shapes: give at least one of {', '.join(SHAPES)}")
+            raise UsageError(f"shapes: give at least one of {', '.join(_ALL_SHAPES)}")
         for word in self.shapes:
             _check_word(word, nodes)
+        for word in self.without:
+            check_choice("partition shape", word, _ALL_SHAPES, where="without")
+        if all(split(word)[1] in self.without for word in self.shapes):
+            raise UsageError("without: leaves no partition shape")
         if nodes is not None and not _groups_of(self.shapes, nodes):
             raise UsageError(
                 f"{', '.join(self.shapes)}: no role has enough nodes for this partition shape; "
@@ -116,19 +130,22 @@ class Partition(WaitingFault, RuleFault):
 
     def __init__(self, env: Environment, system: System, options: PartitionOptions) -> None:
         super().__init__(env, system, options)
-        groups = _groups_of(options.shapes, env.nodes, leading_roles(type(system)))
-        words = {word for group in groups for word in group}
-        spared = self.spared(type(system))
+        leading, spared = leading_roles(type(system)), self.spared(type(system))
+        groups = _groups_of(options.shapes, env.nodes, leading)
+        self._has_default_shapes = options.shapes is SHAPES
+        """False if the test names its shapes, even if it names all of them."""
+        inserted = _one_link_words(env.nodes, leading) if self._has_default_shapes else []
+        words = {word for word in chain(*groups, inserted) if split(word)[1] not in options.without}
         words = {
             word
             for word in words
             if (word in options.shapes and word not in SHAPES)
             or spared.isdisjoint(map(target_words.role_in, word.split(BETWEEN)))
         } or words
-        of_leader = {word for word in words if self.names_leader({"shapes": [word]})}
-        self._groups = only(groups, words if self.knows_leaders else words - of_leader)
-        self._has_default_shapes = options.shapes is SHAPES
-        """False if the test names its shapes, even if it names all of them."""
+        if not self.knows_leaders:
+            words -= {word for word in words if self.names_leader({"shapes": [word]})}
+        self._groups = only(groups, words)
+        self._inserted = [word for word in inserted if word in words]
         self.backends: dict[str, str] = {}
         """By node: what drops the packets, such as a version of iptables. Known after `set_up`."""
         self._can_reject = False
@@ -141,7 +158,13 @@ class Partition(WaitingFault, RuleFault):
 
     def scheduled_plan(self, turn: int, seed: str) -> dict[str, Any]:
         by_turn = _BY_DEFAULT_TURN if self._has_default_shapes else _ISOLATED_BY_TURN
-        return self._plan_of(self._shape_of(turn, seed, by_turn), turn, seed)
+        rounds, place = (
+            divmod(turn, max(len(self._groups), _ONE_LINK_TURN) + 1) if self._inserted else (0, 0)
+        )
+        if place == _ONE_LINK_TURN:
+            return self._plan_of(self._inserted[rounds % len(self._inserted)], turn, seed)
+        dealt = turn - rounds - (place > _ONE_LINK_TURN)
+        return self._plan_of(self._shape_of(dealt, seed, by_turn), turn, seed)
 
     def _plan_of(self, word: str, turn: int, seed: str) -> dict[str, Any]:
         how = {} if (turn + 1) % _REJECTING_EVERY else {REJECTS: True}
@@ -179,7 +202,9 @@ class Partition(WaitingFault, RuleFault):
         if targets.needs_leader(plan):
             settled = self._with_leader(plan)
             if _is_shape(word := plan["shape"]):
-                grudge = LEADER_SHAPES[split(word)[1]](self.env.nodes, settled["nodes"][0])
+                shape, leader = split(word)[1], settled["nodes"][0]
+                nodes = self._electorate(leader) if shape == ONE_LINK else self.env.nodes
+                grudge = LEADER_SHAPES[shape](nodes, leader)
             else:
                 grudge = sides.settle(word, self.env.nodes, settled)
             settled["grudge"] = grudges.to_json(grudge)
@@ -190,6 +215,11 @@ class Partition(WaitingFault, RuleFault):
         roles = {role_of(each) for node in grudge for each in (node, *grudge[node])}
         among = [node for node in self.env.nodes if role_of(node) in roles]
         return Planned(targets=grudges.cut_off(among, grudge), plan=settled)
+
+    def _electorate(self, leader: str) -> list[str]:
+        """Return a leader and the nodes that vote with it."""
+        voters = self._voters_among(peers := self._peers_of(leader))
+        return [node for node in peers if node in voters or node == leader]
 
     def apply(self, planned: Planned) -> Outcome:
         """Give every node its rule; nodes without a grudge get an empty one.
@@ -243,17 +273,17 @@ def _joined(partitions: Iterable[Planned]) -> dict[str, net.Drop]:
 
 def _is_shape(word: str) -> bool:
     """Whether it is a shape, maybe within a role, and not a cut between sides."""
-    return BETWEEN not in word and split(word)[1] in SHAPES
+    return BETWEEN not in word and split(word)[1] in _ALL_SHAPES
 
 
 def _check_word(word: str, nodes: Sequence[str] | None) -> None:
     role, name = split(word)
     roles = roles_of(nodes or ())
     if BETWEEN not in word and not role:
-        names = {*SHAPES, *roles, *(nodes or ())}
+        names = {*_ALL_SHAPES, *roles, *(nodes or ())}
         check_choice("partition shape", word, names, list_all=bool(roles))
     elif BETWEEN not in word:
-        check_choice("shape or target", name, {*SHAPES, *targets.ALL_TARGETS}, where=word)
+        check_choice("shape or target", name, {*_ALL_SHAPES, *targets.ALL_TARGETS}, where=word)
     if not _is_shape(word):
         sides.check(word, nodes)
     elif role and nodes is not None:
@@ -266,8 +296,16 @@ def _check_word(word: str, nodes: Sequence[str] | None) -> None:
 
 def _fits(shape: str, nodes: Sequence[str]) -> bool:
     """Whether a role of these nodes has the shape. One node is cut off from all roles."""
-    is_of_one = shape == _ISOLATE_ONE or shape in LEADER_SHAPES
+    is_of_one = shape == _ISOLATE_ONE or shape in LEADER_SHAPES.keys() - {ONE_LINK}
     return is_of_one or len(nodes) >= (3 if shape in _OF_THREE else 2)
+
+
+def _one_link_words(nodes: Sequence[str], leading: Sequence[str]) -> list[str]:
+    """Return the shape `ONE_LINK` for each role that has a leader and enough nodes."""
+    groups = target_words.for_each_role(
+        [(ONE_LINK,)], nodes, leading, LEADER_SHAPES, lambda _, its: len(its) >= ONE_LINK_NODES_MIN
+    )
+    return [*chain(*groups)]
 
 
 def _groups_of(

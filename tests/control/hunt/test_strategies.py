@@ -241,3 +241,22 @@ def test_a_single_server_is_paused_until_its_clients_leave_while_its_threads_rac
     (spec,) = [each for each in drawn if "hold_s" in each.faults.get("pause", ())]
     assert spec.faults["pause"]["hold_s"] > 4
     assert spec.stall_every
+
+
+@pytest.mark.parametrize(
+    ("fields", "is_held"),
+    [
+        ({"progress_within": 20}, True),
+        ({"progress_within": 20, "nodes": 5, "env": "netns"}, True),
+        ({"progress_within": 20, "faults": ["kill"]}, False),
+        ({"progress_within": 20, "time_limit": 10}, False),
+        ({}, False),
+    ],
+)
+def test_a_promise_of_progress_meets_a_leader_with_one_link_for_long_enough(fields, is_held):
+    held = [test for name, test in strategies(30, system=MYDB, **fields) if name == "holds"]
+    assert bool(held) == is_held
+    for test in held:
+        fault = test.fault_plan[0]
+        assert (test.nodes, fault.options["shapes"]) == (5, ["leader-one-link"])
+        assert 1.25 * 20 < fault.hold_s < test.time_limit - fault.at_s

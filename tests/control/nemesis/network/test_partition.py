@@ -11,7 +11,13 @@ from labrys.checkers.history import History
 from labrys.checkers.run.exercise import Exercise
 from labrys.control.environments.base import Output
 from labrys.control.errors import ClusterError, MachineError, UsageError
-from labrys.control.nemesis.faults.partition import GROUPS, SHAPES, Partition, PartitionOptions
+from labrys.control.nemesis.faults.partition import (
+    GROUPS,
+    ONE_LINK,
+    SHAPES,
+    Partition,
+    PartitionOptions,
+)
 from labrys.control.nemesis.nemesis import build_packages
 from labrys.control.nemesis.network import grudge as grudges
 from labrys.control.nemesis.package import Planned
@@ -242,7 +248,7 @@ def test_single_node_cannot_be_partitioned() -> None:
 def test_a_schedule_isolates_the_leader_within_two_turns_unless_the_shapes_are_named() -> None:
     default, named = (
         build_packages({"partition": given}, FakeEnvironment(), FakeSystem())[0]
-        for given in ({"hold_s": 1}, {"shapes": [*SHAPES]})
+        for given in ({"without": [ONE_LINK]}, {"shapes": [*SHAPES]})
     )
     for seed in map(str, range(30)):
         listed = [default.plan(turn, seed) for turn in range(8)]
@@ -252,13 +258,49 @@ def test_a_schedule_isolates_the_leader_within_two_turns_unless_the_shapes_are_n
         assert [named.scheduled_plan(turn, seed) for turn in range(8)] == listed
 
 
-@pytest.mark.parametrize(("release", "are_named"), [("0.4.0", True), ("0.5.0", False)])
-def test_a_simulated_run_of_an_earlier_release_keeps_its_order(tmp_path, release, are_named):
+class Led(FakeSystem):
+    def leaders(self):
+        return ("n1",)
+
+
+@pytest.mark.parametrize(
+    ("nodes", "options", "turns"),
+    [(FIVE, {}, [3, 10]), (FIVE[:3], {}, []), (FIVE, {"without": [ONE_LINK]}, [])],
+)
+def test_a_schedule_inserts_the_leader_with_one_link(nodes, options, turns):
+    def shapes(given):
+        (cut,) = build_packages({"partition": given}, FakeEnvironment(nodes), Led())
+        return [cut.scheduled_plan(turn, "seed")["shape"] for turn in range(14)]
+
+    drawn = shapes(options)
+    assert [turn for turn, shape in enumerate(drawn) if shape == ONE_LINK] == turns
+    others = [shape for shape in drawn if shape != ONE_LINK]
+    assert others == shapes({"without": [ONE_LINK]})[: len(others)]
+
+
+def test_the_majority_beside_a_leader_with_one_link_consists_of_voters():
+    system = Led()
+    system._labrys_voters = lambda nodes: {*nodes} - {"n2"}
+    cut = partition(FakeEnvironment(), system, ONE_LINK)
+    assert cut.settle(cut.plan(0, "seed")).plan["grudge"]["n1"] == ["n4", "n5"]
+
+
+@pytest.mark.parametrize("without", [["leader-link"], [*SHAPES]])
+def test_shapes_that_cannot_be_left_out(without):
+    with pytest.raises(UsageError, match="without"):
+        build_packages({"partition": {"without": without}}, FakeEnvironment(), Led())
+
+
+@pytest.mark.parametrize(
+    ("release", "options"),
+    [("0.4.0", {"shapes": [*SHAPES]}), ("0.6.0", {"without": [ONE_LINK]}), ("0.7.0", None)],
+)
+def test_a_simulated_run_of_an_earlier_release_keeps_its_order(tmp_path, release, options):
     (tmp_path / "faults.jsonl").touch()
     spec = tmp_path / "test.yaml"
     spec.write_text(f"# labrys {release}, format 1\nenv: sim\nfaults: [partition, kill]\n")
-    named = {"partition": {"shapes": [*SHAPES]}, "kill": {}}
-    assert read_spec(spec)["faults"] == (named if are_named else [*named])
+    expected = {"partition": options, "kill": {}}
+    assert read_spec(spec)["faults"] == (expected if options else [*expected])
 
 
 @pytest.mark.parametrize(
