@@ -15,7 +15,7 @@ SYSTEM = """
 import ctypes, itertools
 import store_system
 from labrys.checkers.long import long_history
-from labrys.system import Fault
+from labrys.system import DefiniteError, Fault
 
 class Db(store_system.Store):
     pass
@@ -41,6 +41,23 @@ Db.command = command
 """,
     ),
     "a long history": ({}, "long_history.LONG_BYTES = 0"),
+    "further faults": ({}, ""),
+    "the name of an error": (
+        {},
+        """
+store_system.DefiniteError = lambda code: DefiniteError("mismatch", code)
+""",
+    ),
+    "more nodes": ({"nodes": 5}, ""),
+    "learners": (
+        {"nodes": 5},
+        """
+def poll_raft_status(self, node):
+    return {"role": {"n1": "leader", "n4": "learner", "n5": "learner"}.get(node, "follower")}
+Db.poll_raft_status = poll_raft_status
+""",
+    ),
+    "a method that fails and is not needed": ({}, "Db.members = lambda self: {}['voters']"),
 }
 """More fields of the spec, and more of the system's file."""
 STANDS_STILL = """
@@ -52,6 +69,14 @@ def append(self, key, value):
 store_system.Client.append = append
 """
 TIDY = [{"at_s": 0.2 + step / 2, "hold_s": 0.05, "kind": "tidy"} for step in range(8)]
+FURTHER = [
+    {"at_s": 0.1, "hold_s": 0.4, "kind": "delay", "options": {"targets": [["n2"]]}},
+    {"at_s": 0.3, "hold_s": 0.2, "kind": "pause", "options": {"targets": [["n2"]]}},
+    {"at_s": 0.2, "hold_s": 0.4, "kind": "clock", "options": {"targets": [["n3"]]}},
+]
+FAILING_STATUS = """
+Db.poll_raft_status = lambda self, node: {"role": {"n1": "leader", "n3": "follower"}[node]}
+"""
 STORES = {
     "correct": ("no flaw", {}, 0),
     "correct, with limits": ("no flaw, promise", {"max_outage_s": 2.5, "min_availability": 0.3}, 0),
@@ -73,6 +98,7 @@ def exit_code(store, variations, folder, env="sim", more=""):
     texts = (VARIATIONS[name][1] for name in variations)
     (folder / "db.py").write_text("\n".join([SYSTEM, *texts, more]))
     plan = [PARTITION, ROWS[row].fault, *TIDY * ("a command that does nothing" in variations)]
+    plan += FURTHER * ("further faults" in variations)
     fields = {"system": f"{folder}/db.py:Db", "system_options": {"flaw": ROWS[row].flaw}}
     fields |= {"env": env, "workload": "set", "nodes": 3, "time_limit": 4, "rate": 40}
     fields |= ROWS[row].fields | {"fault_plan": sorted(plan, key=lambda each: each["at_s"])}
@@ -103,6 +129,15 @@ def test_no_variation_changes_a_verdict(store, seed, tmp_path):
             labrys("export", str(run), "--format", "edn").stdout
         )
         assert labrys("check", str(export), "--workload", "set", "--keyed").returncode == of_run
+
+
+@pytest.mark.integration(needs="simulator")
+@pytest.mark.parametrize(("store", "expected"), [("correct", 3), ("lost write", 1), ("stall", 1)])
+def test_a_status_that_fails_on_one_node_neither_passes_nor_acquits(store, expected, tmp_path):
+    code, said = exit_code(store, [], tmp_path, more=FAILING_STATUS)
+    assert code == expected, said
+    (run,) = tmp_path.glob("runs/it/*Z-*")
+    assert "KeyError: 'n2'" in (run / "results.json").read_text()
 
 
 @pytest.mark.parametrize(
