@@ -7,21 +7,22 @@ const SIGNS_MAX = 40; // in one row of a zoomed-out view; more would hide the ro
 const ROLE_LETTER = { leader: "L", follower: "F", candidate: "C", "pre-candidate": "P" };
 const ROLE_ORDER = ["follower", "pre-candidate", "candidate", "leader"];
 
-/** The Raft groups, each of which has a lane of leaders. The only group of a store has no name. */
+function leadersHeight() {
+  return FLAG_HEIGHT + (app.data.clashes.length ? 2 : 1) * (BAND_HEIGHT + 1) + 3;
+}
+
+/** The Raft groups. Each has a lane of leaders above its tracks. The only group of a store has no name. */
 function raftGroups() {
   return [...new Set(app.data.tracks.map((track) => track.group))];
 }
 
-function groupHeight() {
-  return FLAG_HEIGHT + (app.data.clashes.length ? 2 : 1) * (BAND_HEIGHT + 1) + 3;
-}
-
-function leadersHeight() {
-  return raftGroups().length * groupHeight();
-}
-
 function trackName(track) {
-  return track.group == null ? track.node : `${track.node} ${track.group}`;
+  return track.group == null ? track.node : `${track.node} in ${track.group}`;
+}
+
+/** Where the track with this number begins. */
+function trackTop(i) {
+  return (raftGroups().indexOf(app.data.tracks[i].group) + 1) * leadersHeight() + i * trackHeight();
 }
 
 function hasIndexes() {
@@ -33,7 +34,7 @@ function trackHeight() {
 }
 
 function tracksHeight() {
-  return leadersHeight() + app.data.tracks.length * trackHeight();
+  return raftGroups().length * leadersHeight() + app.data.tracks.length * trackHeight();
 }
 
 function withTerm(words, term, name = "") {
@@ -50,18 +51,18 @@ function tracksLabel() {
 function paintTracks(ctx, width, height) {
   paintGrid(ctx, width, height);
   paintBands(ctx, width, height);
-  raftGroups().forEach((group, i) => {
+  for (const group of raftGroups()) {
     ctx.save();
-    ctx.translate(0, i * groupHeight());
+    ctx.translate(0, trackTop(app.data.tracks.findIndex((track) => track.group === group)) - leadersHeight());
     paintLeaders(ctx, width, group);
     ctx.restore();
-  });
+  }
   const reaches = new Map(raftGroups().map((group) => [group, indexReach(group)]));
   app.data.tracks.forEach((track, i) => {
-    const y = leadersHeight() + i * trackHeight(), reach = reaches.get(track.group);
+    const y = trackTop(i), reach = reaches.get(track.group);
     ctx.fillStyle = theme.line;
     ctx.fillRect(0, y, width, 0.5);
-    gutterText(ctx, trackName(track), y + 3 + BAND_HEIGHT / 2, theme.ink, 52);
+    gutterText(ctx, track.node, y + 3 + BAND_HEIGHT / 2, theme.ink, 52);
     const role = roleAt(track, focusTime());
     if (role) gutterValue(ctx, withTerm(roleLetter(role.role), role.term), y + 3 + BAND_HEIGHT / 2);
     clipToPlot(ctx, width, height);
@@ -107,8 +108,8 @@ function paintLeaders(ctx, width, group) {
   const x = scale(width);
   const room = new Room();
   const [reigns, clashes] = [app.data.reigns, app.data.clashes].map((all) => all.filter((each) => each.group === group));
-  gutterText(ctx, group == null ? "leader" : `leader ${group}`, groupHeight() / 2, theme.ink);
-  clipToPlot(ctx, width, groupHeight());
+  gutterText(ctx, group ?? "leader", leadersHeight() / 2, theme.ink);
+  clipToPlot(ctx, width, leadersHeight());
   let upperEnd = -Infinity;
   for (const reign of reigns) {
     // One who begins to lead while another still does stands below it.
@@ -282,7 +283,7 @@ function paintMarks(ctx, width, track, y) {
 
 /** The node whose track lies at this height. */
 function trackAt(y) {
-  return app.data.tracks[Math.floor((y - leadersHeight()) / trackHeight())];
+  return app.data.tracks.find((_, i) => trackTop(i) <= y && y < trackTop(i) + trackHeight());
 }
 
 function tracksLegend() {
