@@ -56,8 +56,11 @@ class _Fault:
     start: Op
     package: FaultPackage
     hold_ns: int | None = None
-    """None while it is active."""
-    has_overlapped: bool = False
+    """None until it is undone for the first time."""
+    is_active: bool = True
+    """It stays active after an undo that has failed."""
+    is_disturbed: bool = False
+    """Whether another fault, or what that has left behind, may have been in its way."""
     is_aimless: bool = False
     """Whether it was aimed at the leader, and found none."""
     is_in_vain: bool = False
@@ -85,6 +88,7 @@ class Retries:
         self._is_drawn = is_drawn
         self._faults: dict[int, _Fault] = {}
         self._effective_kinds: set[str] = set()
+        self._has_begun = False
 
     def see(self, package: FaultPackage, invoke: Op, completion: Op) -> None:
         """Take a step of the nemesis."""
@@ -94,31 +98,48 @@ class Retries:
         if "fault" in done and invoke.f == package.start_f:
             fault = _Fault(invoke, package, is_aimless=bool(done.get("no_leader")))
             fault.is_in_vain = done.get("bit") is False
+            fault.is_disturbed = self._has_begun  # The cluster may need a longer wait.
             for other in self._active():
-                fault.has_overlapped = other.has_overlapped = True
+                fault.is_disturbed = other.is_disturbed = True
             self._faults[done["fault"]] = fault
         elif (known := self._faults.get(done.get("fault", -1))) is not None:
-            known.hold_ns, known.is_in_vain = invoke.time - known.start.time, not done.get("bit")
+            known.hold_ns = known.hold_ns or invoke.time - known.start.time
+            known.is_in_vain = not done.get("bit")
+            for each in self._active():  # An undo also covers the earlier ones that have failed.
+                if (each.package, lane_of(each.start)) == (package, lane_of(invoke)):
+                    each.is_active = bool(completion.error)
 
     def script(self) -> Iterator[Op | int]:
         """Yield the ops of the nemesis, and the nanoseconds to wait between them."""
         if not self._owed():
             return
-        # The supervisor restarts no node while a fault is active.
-        active = sorted(self._active(), key=lambda fault: fault.package.undo_order)
-        yield from (fault.stop for fault in active)
+        self._has_begun = True
+        yield from self._undos()
         for wait_ns in _RETRY_WAITS_NS:
             for number in self._owed():
+                yield wait_ns
+                if undos := self._undos():  # The cluster may only now be able to carry them out.
+                    yield from (*undos, wait_ns)
                 fault = self._faults.pop(number)
                 start = template(fault.start.f, fault.start.value)
-                yield from (wait_ns, start, fault.hold_ns or 0, fault.stop)
+                yield from (start, fault.hold_ns or 0, fault.stop)
         yield _SETTLE_NS
 
+    @property
+    def has_work(self) -> bool:
+        """Whether a fault has to be repeated, as far as is known now."""
+        return bool(self._owed())
+
+    def _undos(self) -> list[Op]:
+        """The supervisor restarts no node while a fault is active."""
+        active = sorted(self._active(), key=lambda fault: fault.package.undo_order)
+        return [*{(each.package, lane_of(each.start)): each.stop for each in active}.values()]
+
     def _active(self) -> list[_Fault]:
-        return [fault for fault in self._faults.values() if fault.hold_ns is None]
+        return [fault for fault in self._faults.values() if fault.is_active]
 
     def _had_no_chance(self, fault: _Fault) -> bool:
-        is_unlucky = fault.is_aimless or (fault.is_in_vain and fault.has_overlapped)
+        is_unlucky = fault.is_aimless or (fault.is_in_vain and fault.is_disturbed)
         return self._is_drawn and is_unlucky and not fault.package.is_optional
 
     def _owed(self) -> list[int]:
@@ -172,7 +193,9 @@ class Owed:
         if any(step.is_start or self._keeps_gaps for step in self._steps):
             return child.op(ctx)
         if not ctx.free & NEMESIS_MASK:
-            goes_on = self._gap_ns or self._is_retrying
+            goes_on = (
+                self._gap_ns or self._is_retrying or (self._retries and self._retries.has_work)
+            )
             return _of_clients(child, ctx, ctx.time + _SETTLE_NS) if goes_on else None
         if (step := next(self._script, None)) is None:
             return None

@@ -154,5 +154,17 @@ def test_a_drawn_fault_that_had_no_chance_is_repeated_alone(
     steps = [("pause", {"fault": 1, "bit": True})] * overlaps + [("kill", {"fault": 2, **done})]
     for f, value in steps:
         retries.see(by_f[f], generator.template(f), generator.template(f, value))
-    played = [step.f for step in retries.script() if isinstance(step, Op)]
+    played = []
+    for step in (each for each in retries.script() if isinstance(each, Op)):
+        played.append(step.f)
+        value = {"fault": 1 if step.f == "resume" else 2, "bit": played[-2:] == ["start", "kill"]}
+        retries.see(by_f[step.f], step, generator.template(step.f, value))
     assert played == (["resume"] * overlaps + ["start", "kill", "start"]) * is_repeated
+
+
+def test_an_undo_that_has_failed_is_repeated_before_the_next_try(rig):
+    retries, by_f = Retries(tuple, is_for_each=False, is_drawn=True), rig.nemesis.by_f
+    for f, fault, error in [("pause", 1, None), ("resume", 1, "busy"), ("kill", 2, None)]:
+        done = generator.template(f, {"fault": fault, "bit": fault == 1})
+        retries.see(by_f[f], generator.template(f), msgspec.structs.replace(done, error=error))
+    assert next(retries.script()).f == "resume"
