@@ -11,7 +11,7 @@ a new value, until the time limit of its step, and usually for longer; see `pati
 
 from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import partial
-from itertools import count
+from itertools import count, cycle
 from typing import Final
 
 from msgspec.structs import replace
@@ -78,7 +78,7 @@ class FinalWrites:
         """Do the four steps. Returns False if the cluster has refused all writes to a new key."""
         if not writes.first_keys:
             return True
-        first, after = [*writes.first_keys], self._after
+        first, after, in_turn = [*writes.first_keys], self._after, cycle(self._nodes)
 
         def through_nodes(round_: int) -> Source:
             nodes = [*after.read_only_nodes()] if round_ else self._nodes
@@ -94,15 +94,17 @@ class FinalWrites:
             if not round_:
                 ops = [writes.write(key) for key in old]
                 return generator.time_limit(self._within_s, ops)
-            # The leader may have changed, so each key tries all nodes in turn. The store may be
-            # overloaded, so one worker does it.
-            node = self._nodes[round_ % len(self._nodes)]
+            # The keys stay with a node that accepts writes. The leader may have changed, so after a
+            # round in vain they try all nodes in turn. The store may be overloaded, so one worker
+            # does it.
+            writers = [one.invoke.node for one in self._router.ended if one.is_ok]
+            node = writers[-1] if writers else next(in_turn)
             keys = [*after.read_only_keys()]
-            if len(keys) > _PROBES and not any(one.is_ok for one in self._router.ended):
+            if len(keys) > _PROBES and not writers:
                 keys = (keys * 2)[round_ * _PROBES % len(keys) :][:_PROBES]
             again = [_write_at(node, partial(writes.write, key)) for key in keys]
-            in_turn = generator.on_threads([0], again)
-            return generator.time_limit(self._within_s, in_turn) if again else None
+            by_one = generator.on_threads([0], again)
+            return generator.time_limit(self._within_s, by_one) if again else None
 
         self._write(through_nodes)
         if self._is_stopped or not after.writable:

@@ -161,3 +161,23 @@ def test_a_health_check_that_hangs_is_named(tmp_path):
 def test_a_run_says_if_it_played_few_of_its_rounds(tmp_path, rounds, is_told):
     _, checkers, _ = run(tmp_path, "--faults", "pause", "--fault-rounds", rounds, "--nodes", "3")
     assert ("of 99 rounds began within 3 s" in str(checkers.get("rounds"))) is is_told
+
+
+ONLY_N3 = """
+    followers_refuse, progress_within_s = True, 20
+
+    def client(self, node, access):
+        def refuse(*arguments):
+            raise joined.DefiniteError("not-leader")
+
+        client = joined.Client()
+        if node != "n3":
+            client.get = client.put = refuse
+        return client
+"""
+
+
+def test_the_final_writes_of_many_keys_stay_with_the_leader(tmp_path):
+    load = ("--rate", "1000", "--option", "ops_per_key=2", "--follow-leader", "--nodes", "5")
+    code, checkers, _ = run(tmp_path, "--faults", "none", *load, system=variant(tmp_path, ONLY_N3))
+    assert code == 0, checkers["evidence"]["summary"]
