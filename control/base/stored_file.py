@@ -2,6 +2,7 @@
 
 import errno
 import fcntl
+import glob
 import os
 from pathlib import Path
 
@@ -75,12 +76,30 @@ def detach(path: Path) -> None:
 def assert_no_link_in_run(folder: Path, flag: str) -> None:
     """Raise UsageError if the path of a folder, given by `flag`, has a link that is in a run."""
     for link in filter(os.path.islink, (folder, *folder.parents)):
-        place = link.parent.resolve()
-        if any(map(is_stored_run, (place, *place.parents))):
+        if _is_in_run(link.parent):
             raise UsageError(
                 f"{link}: labrys refuses to write to a link inside a run directory; choose another "
                 f"path with {flag}"
             )
+
+
+def assert_no_file_of_run(file: Path, flag: str) -> None:
+    """Raise UsageError if writing to a path, given by `flag`, would replace a file of a run.
+
+    A file with the name of a compressed one would hide it.
+    """
+    real = file.resolve()
+    if _is_in_run(real.parent) and (
+        real.exists() or any(real.parent.glob(f"{glob.escape(real.name)}.*"))
+    ):
+        raise UsageError(
+            f"{flag} {file}: this would overwrite a file of a run; choose another path"
+        )
+
+
+def _is_in_run(folder: Path) -> bool:
+    place = folder.resolve()
+    return any(map(is_stored_run, (place, *place.parents)))
 
 
 def is_locked(path: Path) -> bool:

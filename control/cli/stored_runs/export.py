@@ -17,7 +17,7 @@ from labrys.checkers.formats.streaming.spool import in_batches
 from labrys.checkers.history import HistoryError
 from labrys.checkers.long.events import Events, events_of
 from labrys.checkers.long.search import of_keys
-from labrys.control.base.stored_file import assert_no_link_in_run
+from labrys.control.base.stored_file import assert_no_file_of_run, assert_no_link_in_run
 from labrys.control.cli.stored_runs.history import filter_of
 from labrys.control.cli.stored_runs.subject import Subject
 from labrys.control.errors import MachineError, UsageError
@@ -76,6 +76,7 @@ def export_run(
     if not output.parent.is_dir():
         raise MachineError(f"cannot write {output}: there is no folder {output.parent}")
     assert_no_link_in_run(output.parent, "--output")
+    assert_no_file_of_run(output, "--output")
     size_bytes = 0
 
     def counted() -> Iterator[bytes]:

@@ -211,3 +211,15 @@ def test_a_node_that_was_killed_has_its_role_until_its_last_line() -> None:
         RoleSpan("follower", 2, 91, 95),
     ]
     assert list(role_spans(NodeLog("n1", lines[:3]), 100))[-1] == RoleSpan("leader", 2, 30, 100)
+
+
+@pytest.mark.parametrize("name", ["history.jsonl", "results.json", "calls.jsonl", "../../link"])
+def test_no_export_replaces_or_hides_a_file_of_a_run(run, capsys, name):
+    (run / "calls.jsonl.gz").touch()
+    (run / "../../link").symlink_to(run / "history.jsonl")
+    before = {file: file.read_bytes() for file in run.iterdir() if file.is_file()}
+    words = ("export", str(run), "--format", "jsonl", "--output")
+    code, _, err = labrys(capsys, *words, str(run / name))
+    assert (code, "would overwrite a file of a run" in err) == (2, True)
+    assert {file: file.read_bytes() for file in run.iterdir() if file.is_file()} == before
+    assert labrys(capsys, *words, str(run / "table.jsonl"))[0] == 0
