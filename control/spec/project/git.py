@@ -33,9 +33,14 @@ def tracks(top: Path, path: Path) -> bool:
 
 
 def has_content(top: Path, content: bytes) -> bool:
-    """Whether the repository of a checkout has a version of any file with this content."""
+    """Whether the user's own history has a version of any file with this content.
+
+    Other branches and tags may have been fetched from anybody.
+    """
+    own = ("--ignore-missing", "HEAD", "--branches", "refs/remotes/origin/HEAD")
     try:
-        call(top, "cat-file", "-e", call(top, "hash-object", "--stdin", given=content).strip())
+        blob = call(top, "hash-object", "--stdin", given=content).strip()
+        call(top, "cat-file", "-e", blob)  # This is much faster than the search.
+        return bool(call(top, "log", "-1", "-m", "--format=%H", f"--find-object={blob}", *own))
     except FAILED:
         return False
-    return True

@@ -423,6 +423,20 @@ def test_a_version_in_the_git_history_is_the_users():
     assert verdict_of(RUN) == "invalid"
 
 
+@pytest.mark.integration
+def test_a_version_on_a_fetched_branch_is_not_the_users():
+    from_a_colleague(CHECKER)
+    git("init")
+    git("commit", "--allow-empty", "-m", "mine")
+    git("add", "db.py")
+    git("commit", "-m", "theirs")
+    git("update-ref", "refs/remotes/stranger/proposal", "HEAD")
+    git("tag", "fetched-with-it")
+    git("reset", "HEAD~")
+    Path("db.py").write_text(SYSTEM)
+    assert_refused("check", RUN)
+
+
 def test_a_file_that_lies_in_the_run_is_never_imported():
     optional = "try:\n    import neighbour_of_db\nexcept ImportError:\n    pass"
     beside = "sys.path.insert(0, __file__.rpartition('/')[0])"
