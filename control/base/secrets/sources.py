@@ -11,14 +11,16 @@ from typing import Final
 
 from labrys.control.base.secrets import env_file, masking, variables
 from labrys.control.base.secrets.code import UNSURE, credentials_of
-from labrys.control.base.secrets.credentials import credentials_in, random_parts
+from labrys.control.base.secrets.credentials import credentials_in, is_setting, random_parts
 from labrys.control.base.secrets.files import has_secret_name, is_private_key, is_secret_code
+from labrys.control.base.secrets.settings import READERS, fields_of
 
 _BYTES_MAX: Final = 64 << 10
 _CODE_BYTES_MAX: Final = 4 << 20
 _FILES_MAX: Final = 2000
 """How many files of a mounted folder are looked at, those near its top first."""
 _SKIPPED: Final = frozenset({".git", ".venv", "node_modules", "site-packages", "runs"})
+_PACKAGES: Final = frozenset({"node_modules", "site-packages", "dist-packages"})
 _DATA: Final = frozenset(
     {".cfg", ".conf", ".csv", ".ini", ".json", ".properties", ".toml", ".txt", ".yaml", ".yml"}
 )
@@ -92,10 +94,20 @@ def stored_form(source: bytes) -> bytes:
 
 
 def learn_files(files: Iterable[str | Path]) -> None:
-    """Learn the contents of those files that have secret names."""
+    """Learn the contents of the files that have secret names, and the credentials in settings."""
     for file in map(Path, files):
         if has_secret_name(file.name) or has_secret_name(file.parent.name):
             learn_file(file)
+        learn_settings(file)
+
+
+def learn_settings(file: Path) -> None:
+    """Learn the fields of a configuration file that are named like credentials."""
+    is_own = file.suffix in READERS and _PACKAGES.isdisjoint(file.parts)
+    if is_own and masking.is_new(("settings", _version_of(str(file)))):
+        for name, value in fields_of(file.suffix, _content(file)):
+            if not is_setting(name, value):
+                masking.learn({name: value})
 
 
 def learn_file(file: Path) -> None:

@@ -10,7 +10,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Final
 
-from labrys.control.base.secrets.sources import learn_files
+from labrys.control.base.secrets.sources import learn_files, learn_settings
 from labrys.control.base.secrets.variables import learn_named
 from labrys.control.environments.backends import backend_of
 from labrys.control.environments.scripts import search_path
@@ -65,12 +65,14 @@ def learn_secrets_of(system: ProcessSystem) -> None:
 
 
 def learn_named_by_files(words: Sequence[str]) -> None:
-    """Learn the variables that are named in the local files that a command or a script names."""
+    """Learn the variables and credentials in the local files that a command or a script names."""
     paths = [*words, *_PATH.findall("\n".join(words)), *filter(None, map(shutil.which, words[:1]))]
     for flag, module in pairwise(words):
         stem = module.replace(".", "/")
         paths += [f"{top}/{stem}{end}" for top in sys.path for end in _MODULE_ENDS if flag == "-m"]
     files = [Path(path) for path in paths if path[:1] == "/" and os.path.isfile(path)]
+    for file in files:
+        learn_settings(file)
     own = (file for file in files if not _INTERPRETERS.fullmatch(file.name))
     learn_named(files=_with_imports([file for file in own if not is_installed(file)]))
 

@@ -173,3 +173,23 @@ def test_the_logs_of_a_dead_run_are_saved_only_with_its_credentials(is_known, tm
             (nodes / "n1/log").write_text(json.dumps(TOKEN))
     expected = '"[masked:A_TOKEN]"' if is_known else "labrys: lines may be missing here: "
     assert (tmp_path / "nodes/n1/log").read_text().startswith(expected)
+
+
+SETTINGS = {
+    "db.toml": '[[servers]]\nlogin = {password = "SECRET", cache_key = "PUBLIC"}',
+    "db.yaml": "a: &a [*a, !vault {api_key: SECRET}]\n---\nname: PUBLIC",
+    "db.json": '{"users": [{"passwords": ["SECRET"], "name": "PUBLIC"}]}',
+    "db.ini": "\ufeff[client]\r\nquiet\r\npassword = 'SECRET'\r\n[client]\r\nname = PUBLIC",
+    "db.properties": "# notes\nssl.keystore.password=SECRET\nname=PUBLIC",
+}
+
+
+@pytest.mark.parametrize("name", SETTINGS)
+@pytest.mark.parametrize("secret", [TOKEN, "correct%horse"])
+def test_credentials_in_a_configuration_file_are_found_by_their_names(tmp_path, name, secret):
+    text = SETTINGS[name].replace("SECRET", secret).replace("PUBLIC", "Shown4Ab7Cd9Ef2")
+    (tmp_path / name).write_text(text)
+    (tmp_path / f"broken-{name}").write_text("[{ %")
+    sources.learn_files(tmp_path.iterdir())
+    shown = masking.masked(f"started with {secret} as Shown4Ab7Cd9Ef2")
+    assert (secret in shown, "Shown4Ab7Cd9Ef2" in shown) == (False, True)
