@@ -70,6 +70,24 @@ def test_a_killed_run_is_undone_in_a_running_cluster(
     assert_untouched(run, names)
 
 
+@pytest.mark.parametrize(
+    ("kind", "node", "is_refused"),
+    [("kill", "n2", True), ("restart", "n2", True), ("kill", "n3", False), ("pause", "n2", False)],
+)
+def test_a_container_that_docker_would_delete_is_not_stopped(
+    names: tuple[str, ...], store: str, tmp_path: Path, kind: str, node: str, is_refused: bool
+) -> None:
+    place = ("--network", names[1].removesuffix("-db2"), "--network-alias", "db2")
+    docker("rm", "-fv", names[1])
+    docker("run", "-d", "--rm", "--name", names[1], *place, store, *own_cluster.command("db2"))
+    run = attached(
+        tmp_path, names, [planned(kind, node, at_s=0.1, hold_s=0.2)], "--time-limit", "1"
+    )
+    out = run.end()
+    assert (run.process.returncode == 2, "started with --rm" in out) == (is_refused,) * 2, out
+    assert states(names)[1] == "running"
+
+
 def planned(kind: str, node: str, *, at_s: float, hold_s: float) -> dict[str, Any]:
     return {"kind": kind, "at_s": at_s, "hold_s": hold_s, "options": {"targets": [[node]]}}
 

@@ -7,6 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from labrys.checkers.fault_kinds import fault_kind
 from labrys.control.base.choices import check_choice
 from labrys.control.base.secrets import masking, sources
 from labrys.control.base.secrets.variables import learn_named
@@ -39,7 +40,7 @@ def cluster_of(spec: Spec) -> Cluster | None:
         return None
     files = compose_model.files_of(spec.compose)
     if spec.attach or not files:
-        return Cluster(entries, files[0].parent if files else None, None, ports)
+        return Cluster(entries, files[0].parent if files else None, None, ports, _stopped(spec))
     model = _started(files, entries, spec.without)
     _learn_secrets(model)
     learn_named(files=files)
@@ -228,3 +229,16 @@ def _network_owner(services: Model, name: str) -> str:
             break
         name = str(other)
     return name
+
+
+def _stopped(spec: Spec) -> tuple[str, ...]:
+    """Return the services whose programs the faults of a test may end."""
+    given = spec.faults if isinstance(spec.faults, dict) else {}
+    faults = [(each.kind, each.options) for each in spec.fault_plan]
+    nodes, hit = spec.node_names, set[str]()
+    for kind, options in faults or [(kind, given.get(kind)) for kind in spec.fault_kinds]:
+        if fault_kind(kind).ends_process:
+            targets = (options or {}).get("targets") or ["all"]
+            words = [word for it in targets for word in ([it] if isinstance(it, str) else it)]
+            hit.update(words if {*words} <= {*nodes} else nodes)
+    return tuple(entry for node, entry in zip(nodes, spec.services, strict=False) if node in hit)

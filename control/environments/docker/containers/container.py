@@ -12,6 +12,7 @@ from docker.models.containers import Container
 
 from labrys.checkers.logs.marks import ENDED, GRACE_S
 from labrys.control.base.temporary import on_disk, temporary_folder
+from labrys.control.environments.docker.containers.discovery import assert_can_stop
 from labrys.control.environments.docker.containers.lives import EVENTS, Lives, time_ns
 from labrys.control.environments.docker.containers.output import Output
 from labrys.control.environments.process import KILL_TIMEOUT_S, State
@@ -96,6 +97,7 @@ class Program:
         """Kill all its processes, also paused ones, and wait until they are gone."""
         if self.state() is State.DEAD:
             return
+        assert_can_stop(str(self.container.name), self.container)
         self._was_killed = True
         with self.asked("killing"):
             self.container.kill()
@@ -106,6 +108,7 @@ class Program:
     def stop(self) -> None:
         """Send its stop signal, and kill it if it outlasts its grace period."""
         if self.state() is not State.DEAD:
+            assert_can_stop(str(self.container.name), self.container)
             self._was_killed = True
             grace_s = self.container.attrs["Config"].get("StopTimeout")
             with self.asked("stopping"):  # With a negative limit, Docker would wait for ever.

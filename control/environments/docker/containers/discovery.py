@@ -34,6 +34,8 @@ class Cluster(msgspec.Struct, frozen=True):
     """The compose file, if the cluster is to be started for the run."""
     ports: tuple[int, ...] = ()
     """The port for clients of each node, unless all have that of their system."""
+    stopped: tuple[str, ...] = ()
+    """The services that a planned fault may stop."""
 
 
 def attachable(client: "docker.DockerClient", cluster: Cluster) -> "list[Container]":
@@ -46,6 +48,8 @@ def attachable(client: "docker.DockerClient", cluster: Cluster) -> "list[Contain
     containers = find(client, cluster)
     owners(dict(zip(cluster.services, containers, strict=True)))
     for service, container in zip(cluster.services, containers, strict=True):
+        if service in cluster.stopped:
+            assert_can_stop(service, container)
         users = client.containers.list(
             filters={"label": f"{ATTACHED}={container.id}"}, ignore_removed=True
         )
@@ -55,6 +59,15 @@ def attachable(client: "docker.DockerClient", cluster: Cluster) -> "list[Contain
                 "that run to finish, or run labrys heal if it has died"
             )
     return containers
+
+
+def assert_can_stop(name: str, container: "Container") -> None:
+    """Raise UsageError if Docker would remove a container as soon as it stops."""
+    if container.attrs["HostConfig"].get("AutoRemove"):
+        raise UsageError(
+            f"{name}: was started with --rm, so Docker would delete it if a fault stopped it; "
+            "start it without --rm, or leave out kills and restarts"
+        )
 
 
 def running(client: "docker.DockerClient", folder: Path | None) -> "list[Container]":
