@@ -1,8 +1,8 @@
 # A node: Python, the means to cut networks and watch processes, and the node's dependencies.
 # The node's own code is uploaded at deploy time, so a changed line needs no new image.
 #
-# `labrys test` builds this by itself, with the wheels beside it. Plain syntax only: Debian's
-# engine has nothing but the legacy builder, without heredocs, RUN --mount and COPY --link.
+# `labrys test` builds this by itself, with the wheels and certificates beside it. Plain syntax only:
+# Debian's engine has nothing but the legacy builder, without heredocs, RUN --mount and COPY --link.
 ARG BASE_IMAGE=python:3.12-slim-bookworm
 FROM ${BASE_IMAGE}
 
@@ -15,6 +15,12 @@ RUN for tool in ip iptables ps sshd; do \
         && apt-get install -y --no-install-recommends iproute2 iptables openssh-server procps \
         && rm -rf /var/lib/apt/lists/*; \
     fi
+
+# Some programs do not start without CA certificates, even if they never connect to anything.
+COPY certificates.pem /tmp/
+RUN mkdir -p /etc/ssl/certs && bundle=/etc/ssl/certs/ca-certificates.crt \
+    && { [ -s $bundle ] || install -m 644 /tmp/certificates.pem $bundle; } \
+    && rm /tmp/certificates.pem
 
 # pip runs out of its own wheel: Debian's Python comes without it. This is the machine's only
 # Python and nobody else's, so installing into it is what we want.

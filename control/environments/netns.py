@@ -49,12 +49,14 @@ _SET_UP_WITHIN_S = 10.0
 # TCP doubles its retransmission timeout while a cut lasts, and after a cut of 15 s a connection is
 # silent for another 11 s. Newer kernels can limit the timeout to a second, and so the delay after a
 # heal. With that limit alone a connection gives up early, hence more retries. IPv6 link-local
-# addresses would bypass the IPv4 rules of a partition.
+# addresses would bypass the IPv4 rules of a partition. After six ICMP errors Linux sends a peer
+# only one a second, so most connections across a rejecting partition would time out instead.
 NODE_SYSCTLS = """
 cd /proc/sys/net
 for disable in ipv6/conf/all/disable_ipv6 ipv6/conf/default/disable_ipv6; do
     if [ -e $disable ]; then echo 1 >$disable; fi
 done
+echo 0 >ipv4/icmp_ratemask
 if [ -e ipv4/tcp_rto_max_ms ]; then
     echo 1000 >ipv4/tcp_rto_max_ms
     echo 60 >ipv4/tcp_retries2

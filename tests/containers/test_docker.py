@@ -41,6 +41,10 @@ class TestNodes:
     def test_nodes_know_each_other_by_name(self, cluster: DockerEnvironment) -> None:
         assert cluster.run("n1", "getent hosts n4").out.split()[0] == cluster.address("n4")
 
+    def test_nodes_have_ca_certificates(self, cluster: DockerEnvironment) -> None:
+        counted = cluster.run("n1", "grep -c 'BEGIN CERT' /etc/ssl/certs/ca-certificates.crt")
+        assert int(counted.out) > 50
+
     def test_nodes_may_change_their_own_rules_and_nothing_more(
         self, cluster: DockerEnvironment
     ) -> None:

@@ -58,6 +58,8 @@ _SEND_TIMEOUT_S: Final = 30.0
 _SMALL_BYTES: Final = 1 << 20
 _TCP_SYSCTLS: Final = {"net.ipv4.tcp_rto_max_ms": "1000", "net.ipv4.tcp_retries2": "60"}
 """As in netns.NODE_SYSCTLS; set together or not at all."""
+_ICMP_SYSCTLS: Final = {"net.ipv4.icmp_ratemask": "0"}
+"""As in netns.NODE_SYSCTLS."""
 
 _CAPABILITIES: Final = {"fuse": "SYS_ADMIN", "ptrace": "SYS_PTRACE"}
 """By what faults need of a node; see `Environment.require`."""
@@ -416,7 +418,7 @@ class DockerEnvironment(ContainerNodes):
             # The profile for containers forbids mounting, whatever the capabilities.
             "security_opt": ["apparmor=unconfined"] if may_mount and self._apparmor() else [],
             "network_mode": network.name,
-            "sysctls": _TCP_SYSCTLS if tunable else None,
+            "sysctls": _ICMP_SYSCTLS | (_TCP_SYSCTLS if tunable else {}),
         }
         self.containers[node] = self._create(
             node,

@@ -255,6 +255,7 @@ def _build(
     context = work / "context"
     context.mkdir()
     shutil.copy(recipe / "Dockerfile", context)
+    shutil.copy(requests.utils.DEFAULT_CA_BUNDLE_PATH, context / "certificates.pem")
     say(f"image: fetching {' and '.join(wheels.NODE_NEEDS)} for {base}")
     wheels.fetch(python_of(client, base, work), context / "wheels", "image")
     say(f"image: building on {base}")

@@ -47,6 +47,17 @@ def test_only_a_rejected_connection_finds_no_route(tmp_path, place):
     assert refused == {("n1", "n2"), ("n2", "n1"), ("n1", "n3")}
 
 
+@pytest.mark.parametrize("place", [PLACES[0], *PLACES[2:]])
+def test_every_connection_is_rejected_and_not_only_the_first_few(tmp_path, place):
+    plan = json.dumps([{"at_s": 0.5, "hold_s": 4, "kind": "partition", "plan": PLANS[0]}])
+    run(tmp_path, *place, "--fault-plan", plan, "--time-limit", "5")
+    log = (tmp_path / "latest/nodes/n1/log").read_text()
+    ends = [line.split()[-1] for line in log.splitlines() if "n3:" in line]
+    rejected = [number for number, end in enumerate(ends) if end == "EHOSTUNREACH"]
+    assert len(rejected) > 6
+    assert rejected == [*range(rejected[0], rejected[-1] + 1)]
+
+
 @pytest.mark.integration(needs="simulator")
 def test_the_usual_partitions_of_half_a_minute_include_one(tmp_path):
     assert run(tmp_path, "--env", "sim", "--faults", "partition", "--time-limit", "30")
