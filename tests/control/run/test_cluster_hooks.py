@@ -164,15 +164,19 @@ def test_a_run_says_if_it_played_few_of_its_rounds(tmp_path, rounds, is_told):
 
 
 ONLY_N3 = """
-    followers_refuse, progress_within_s = True, 20
+    followers_refuse, progress_within_s, refused = True, 20, set()
 
     def client(self, node, access):
         def refuse(*arguments):
             raise joined.DefiniteError("not-leader")
 
+        def put(key, value):  # Some keys need a second try for their next write.
+            if key in joined.DATA and key[-1] in "123" and key not in self.refused:
+                refuse(self.refused.add(key))
+            joined.DATA[key] = value
+
         client = joined.Client()
-        if node != "n3":
-            client.get = client.put = refuse
+        client.get, client.put = (client.get, put) if node == "n3" else (refuse, refuse)
         return client
 """
 
