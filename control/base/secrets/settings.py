@@ -45,7 +45,7 @@ def fields_of(suffix: str, content: bytes) -> Iterator[tuple[str, str]]:
         waiting: list[tuple[str, object]] = [("", READERS[suffix](decoded(content)))]
     except Exception:  # Each library has its own errors, and the program will report them.
         return
-    seen: set[int] = set()  # YAML's aliases can repeat a part, or make it contain itself.
+    seen: set[int] = set()  # YAML's aliases can repeat a part billions of times.
     for name, value in waiting:  # which grows
         if isinstance(value, dict | list) and id(value) not in seen:
             seen.add(id(value))

@@ -59,6 +59,8 @@ def export_run(
     source = run.path if run else Path(names[0])
     if output is not None and output.resolve() in {Path(one).resolve() for one in names}:
         raise UsageError(f"--output {output}: this would overwrite the history file itself")
+    if output is not None:
+        assert_no_file_of_run(output, "--output")
     content: Iterable[bytes]
     if form in WRITERS:
         rows = selected(Subject(reference, runs_dir, file).source, filter_of(query))
@@ -76,7 +78,6 @@ def export_run(
     if not output.parent.is_dir():
         raise MachineError(f"cannot write {output}: there is no folder {output.parent}")
     assert_no_link_in_run(output.parent, "--output")
-    assert_no_file_of_run(output, "--output")
     size_bytes = 0
 
     def counted() -> Iterator[bytes]:

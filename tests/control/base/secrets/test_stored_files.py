@@ -177,7 +177,7 @@ def test_the_logs_of_a_dead_run_are_saved_only_with_its_credentials(is_known, tm
 
 SETTINGS = {
     "db.toml": '[[servers]]\nlogin = {password = "SECRET", cache_key = "PUBLIC"}',
-    "db.yaml": "a: &a [*a, !vault {api_key: SECRET}]\n---\nname: PUBLIC",
+    "db.yaml": "a: [&a !vault {api_key: SECRET}, *a]\n---\nname: PUBLIC",
     "db.json": '{"users": [{"passwords": ["SECRET"], "name": "PUBLIC"}]}',
     "db.ini": "\ufeff[client]\r\nquiet\r\npassword = 'SECRET'\r\n[client]\r\nname = PUBLIC",
     "db.properties": "# notes\nssl.keystore.password=SECRET\nname=PUBLIC",
