@@ -119,7 +119,8 @@ class Retries:
             for number in self._owed():
                 yield wait_ns
                 if undos := self._undos():  # The cluster may only now be able to carry them out.
-                    yield from (*undos, wait_ns)
+                    yield from undos
+                    yield wait_ns
                 fault = self._faults.pop(number)
                 start = template(fault.start.f, fault.start.value)
                 yield from (start, fault.hold_ns or 0, fault.stop)

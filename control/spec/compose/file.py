@@ -236,9 +236,9 @@ def _stopped(spec: Spec) -> tuple[str, ...]:
     given = spec.faults if isinstance(spec.faults, dict) else {}
     faults = [(each.kind, each.options) for each in spec.fault_plan]
     nodes, hit = spec.node_names, set[str]()
-    for kind, options in faults or [(kind, given.get(kind)) for kind in spec.fault_kinds]:
+    for kind, options in faults or [(kind, given.get(kind) or {}) for kind in spec.fault_kinds]:
         if fault_kind(kind).ends_process:
-            targets = (options or {}).get("targets") or ["all"]
+            targets = options.get("targets") or ["all"]
             words = [word for it in targets for word in ([it] if isinstance(it, str) else it)]
             hit.update(words if {*words} <= {*nodes} else nodes)
     return tuple(entry for node, entry in zip(nodes, spec.services, strict=False) if node in hit)
