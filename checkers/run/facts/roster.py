@@ -61,8 +61,10 @@ class Roster:
         return found - {frozenset()} or by_system or {frozenset(nodes)}
 
     def learners(self, nodes: Collection[str]) -> set[str]:
-        """Return the nodes of a cluster that have never had a vote."""
-        return {*nodes}.difference(*self.voters(nodes, (0, FOREVER)))
+        """Return the members that have never had a vote. A node that no status lists is none."""
+        every = (status for node in nodes for its in self._answers(node) for status in its)
+        listed = {name for status in every for name in status.members or ()}
+        return (listed or {*nodes}).difference(*self.voters(nodes, (0, FOREVER)))
 
     def may_have_led(self, fault: FaultEvent, until_ns: int) -> bool:
         """Whether a target of a fault may have been a leader while the fault lasted."""

@@ -64,3 +64,9 @@ def test_a_group_has_the_voters_that_report_it():
     statuses = (Status(1, 0, node, role="follower", group=it) for it in hosts for node in hosts[it])
     roster = Roster(Evidence(statuses=by_node(statuses)))
     assert roster.voters([*"12345"], (0, 1)) == {frozenset("123"), frozenset("345")}
+
+
+@pytest.mark.parametrize(("members", "learners"), [({"n2": False}, {"n2"}), ({}, set())])
+def test_a_node_that_never_joined_is_no_learner(members, learners):
+    statuses = {"n1": [Status(1, 0, "n1", members={"n1": True, **members})]}
+    assert Roster(Evidence(statuses=statuses)).learners(["n1", "n2"]) == learners
