@@ -135,9 +135,16 @@ def test_no_seed_plays_moves_against_what_was_given(given):
     assert all(spec.moves is None for spec in seeds(range(8), **given))
 
 
-def test_a_promise_of_progress_changes_no_seed():
-    promised, plain = seeds(range(40), progress_within=20), seeds(range(40))
-    assert [replace(spec, progress_within=None) for spec in promised] == plain
+def test_a_promise_of_progress_only_adds_a_seed():
+    promised, plain = seeds(range(41), progress_within=20), seeds(range(40))
+    (added,) = [number for number, spec in enumerate(promised) if spec.fault_plan]
+    del promised[added]
+    assert [replace(spec, progress_within=None) for spec in promised[:added]] == plain[:added]
+    timings = [
+        [(bool(spec.moves), spec.fault_timing, spec.pivots) for spec in specs]
+        for specs in (promised, plain)
+    ]
+    assert timings[0] == timings[1]
 
 
 def test_moves_keep_the_given_faults_nodes_and_clients():
