@@ -181,6 +181,8 @@ class AfterHeal:
         """By node: when the last write of the main phase that it acknowledged began."""
         self._worked: set[str] = set()
         """The functions that succeeded in the main phase."""
+        self._worked_after: set[str] = set()
+        """The same in the final reads."""
         self._tried: set[str] = set()
         self._outage: set[str] = set()
         """The errors of the operations in the main phase since the last answered one."""
@@ -262,8 +264,9 @@ class AfterHeal:
         if promise is None:
             if operation.is_ok and not self._reads.has_read(operation.key):
                 self._failed_keys.clear()
+                self._worked_after.add(operation.f)
             self._reads.see(operation)
-            if completion is not None and not operation.is_ok:
+            if completion and not operation.is_ok and not self._may_refer_on(node, completion):
                 self._failed_keys.setdefault(operation.key, _Failures()).add(operation, completion)
         elif promise.has_checked(operation):
             self._checked.add(operation.key)
@@ -274,6 +277,11 @@ class AfterHeal:
         else:
             self._failed.setdefault(node, _Failures()).add(operation, completion)
             self.refers_to_leader[node] = refers_to_leader(completion)
+
+    def _may_refer_on(self, node: str | None, completion: Op) -> bool:
+        """Whether a failure may only mean that another node has to be asked."""
+        is_usual = error_code(completion) in self._of_all.usual_refusals()
+        return node not in self.answering or is_usual or refers_to_leader(completion)
 
     def _see_final_write(self, operation: Operation) -> None:
         self._rereads = _Reads(self._is_read)  # the reads after the last write count
@@ -312,7 +320,7 @@ class AfterHeal:
             for key, failures in self._failed_keys.items()
             if key is not None
             and key in unread
-            and failures.last.f in self._worked
+            and failures.last.f in self._worked | self._worked_after
             and failures.last.invoke.time - failures.since_ns >= least_ns
             and failures.codes.keys().isdisjoint({*ANSWERS, *self._harmless})
             and not any(map(is_unreadable, failures.codes))

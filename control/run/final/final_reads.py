@@ -129,6 +129,21 @@ class FinalReads:
                 calls.play(self._reads(after.unread()))
             after = self._ask_silent_nodes(calls)
             if lacks == (after.unread(), after.silent().keys()):
+                return after
+        return self._ask_for_unread_keys(calls, after)
+
+    def _ask_for_unread_keys(self, calls: FinalCalls, after: AfterHeal) -> AfterHeal:
+        """Use the rest of the time limit for the keys whose first reads have failed."""
+        if isinstance(self._workload, PromiseWorkload) or self._has_given_up() or after.mistake():
+            return after
+        while not after.silent() and calls.left_s() > 0 and (probes := self._probes(after)):
+            node, (op, *_) = next(iter(probes.items()))
+            reads = generator.time_limit(calls.left_s(), _until_answered(0, op))
+            is_read = self._play(reads, without={*self._nodes} - {node}).ok
+            if is_read and (unread := self._after_heal().unread()):
+                calls.play(self._reads(unread))
+            after = self._after_heal()
+            if not is_read:
                 break
         return after
 

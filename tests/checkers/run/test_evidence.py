@@ -112,6 +112,7 @@ def test_a_learner_may_refuse_without_a_declaration(voters, lacks):
         ("locked", False, True),
         ("locked", True, False),
         ("held", False, False),
+        ("not-leader", False, False),
         ("KeyError", False, False),
     ],
 )

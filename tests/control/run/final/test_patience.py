@@ -75,6 +75,13 @@ def test_skipped_time_cures_no_stuck_key(tmp_path, settings, verdict, says):
     assert says in str(results["checkers"])
 
 
+@pytest.mark.parametrize(("seconds", "verdict"), [(20, "valid"), (100, "invalid")])
+def test_a_locked_key_gets_the_whole_stated_limit(tmp_path, seconds, verdict):
+    limit = "healthy_within_s = 40"
+    results = run_tickets(tmp_path, BUILT_IN, {"locked_for": seconds}, limit, **KILLED)
+    assert results["verdict"] == verdict
+
+
 @pytest.mark.parametrize("limit", ["healthy_within_s = 40", "progress_within_s = 40"])
 def test_a_stated_limit_is_strict(tmp_path, limit):
     results = run_tickets(tmp_path, "totals", {"closed_for": 600}, limit, **KILLED)
