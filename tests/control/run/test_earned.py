@@ -109,7 +109,7 @@ class Client(Client):
 """
 
 
-def forty_operations(phase):
+def forty_operations(phase, progress):
     """However long they take."""
     ops = phase._scenario.workload.generator(phase._scenario.options, 3)
     return generator.limit(40, generator.clients(ops))
