@@ -541,7 +541,7 @@ def test_an_exception_in_a_variation_of_a_regression_test_is_an_error(
     monkeypatch.setattr(
         MainPhase,
         "_generator",
-        lambda *given: generator(*given) if phase._scenario.spec.seed == 1 else {}[0],
+        lambda phase, it: generator(phase, it) if phase._scenario.spec.seed == 1 else {}[0],
     )
     result = session("""
         import pytest
