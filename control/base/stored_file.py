@@ -4,9 +4,14 @@ import errno
 import fcntl
 import glob
 import os
+import re
 from pathlib import Path
+from typing import Final
 
 from labrys.control.errors import UsageError
+
+_ONLY_EXPORTED: Final = re.compile(r"(?!(report|diagram)\.html$).*\.(html|md|edn|csv|sqlite)")
+"""The names that a run's folder has only if the user has put an export there."""
 
 
 def versions(made_by: str | None) -> str:
@@ -88,13 +93,13 @@ def assert_no_file_of_run(file: Path, flag: str) -> None:
 
     A file with the name of a compressed one would hide it.
     """
-    real = file.resolve()
-    if _is_in_run(real.parent) and (
-        real.exists() or any(real.parent.glob(f"{glob.escape(real.name)}.*"))
-    ):
-        raise UsageError(
-            f"{flag} {file}: this would overwrite a file of a run; choose another path"
-        )
+    for each in (file, file.resolve()):
+        is_export = is_stored_run(each.parent) and _ONLY_EXPORTED.fullmatch(each.name)
+        is_taken = each.exists() or any(each.parent.glob(f"{glob.escape(each.name)}.*"))
+        if is_taken and not is_export and _is_in_run(each.parent):
+            raise UsageError(
+                f"{flag} {file}: this would overwrite a file of a run; choose another path"
+            )
 
 
 def _is_in_run(folder: Path) -> bool:

@@ -223,4 +223,5 @@ def test_no_export_replaces_or_hides_a_file_of_a_run(run, capsys, name):
     assert (code, "would overwrite a file of a run" in err) == (2, True)
     assert {file: file.read_bytes() for file in run.iterdir() if file.is_file()} == before
     (run / "calls.jsonl.gz").unlink()
-    assert labrys(capsys, *words, str(run / "table.jsonl"))[0] == 0
+    for export in ("table.jsonl", "table.csv", "table.csv"):
+        assert labrys(capsys, *words, str(run / export))[0] == 0
