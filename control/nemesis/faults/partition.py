@@ -58,8 +58,9 @@ _ALL_SHAPES: Final = (*SHAPES, ONE_LINK)
 
 ONE_LINK_NODES_MIN: Final = 4
 """Among fewer nodes, a leader with one link has a quorum, as in `bridge`."""
-_ONE_LINK_TURN: Final = 3
-"""A schedule whose test names no shapes inserts that shape into each round, at this place."""
+_ONE_LINK_TURN: Final = len(GROUPS)
+"""A schedule whose test names no shapes inserts that shape into each round, at this place. So the
+first minute still has every group."""
 ISOLATE_LEADER: Final = "isolate-leader"
 _ISOLATED_BY_TURN: Final = 2
 """The leader is isolated in this turn at the latest, counted from 0. Fault plans and stored runs

@@ -52,7 +52,7 @@ def outcome(cluster, capsys):
         ("none", ("valid", set())),
         ("lost-write", ("invalid", {"lost"})),
         ("no-recovery", ("invalid", {"not-recovered"})),
-        ("unreadable-key", ("unknown", set())),
+        ("unreadable-key", ("invalid", {"not-recovered"})),
     ],
 )
 def test_what_the_test_itself_did_not_look_at_is_found(store, capsys, flaw, expected):

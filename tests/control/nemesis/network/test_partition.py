@@ -265,7 +265,7 @@ class Led(FakeSystem):
 
 @pytest.mark.parametrize(
     ("nodes", "options", "turns"),
-    [(FIVE, {}, [3, 10]), (FIVE[:3], {}, []), (FIVE, {"without": [ONE_LINK]}, [])],
+    [(FIVE, {}, [6, 13]), (FIVE[:3], {}, []), (FIVE, {"without": [ONE_LINK]}, [])],
 )
 def test_a_schedule_inserts_the_leader_with_one_link(nodes, options, turns):
     def shapes(given):
