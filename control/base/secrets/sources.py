@@ -68,13 +68,15 @@ def learn_own_code(code: Sequence[Path], read: Iterable[str]) -> None:
         for value in (*written, *(it for it in given if it in text and random_parts(it))):
             text = text.replace(value, "\0")
         masking.keep_visible(text)
-    learn_files(files)
+    _learn_secret_files(files)
     variables.learn_named(files=[*code, *files])
     for file in (file for file in files if file.suffix in _DATA):
         finder = masking.Masker()
         finder.value(_content(file).decode(errors="replace"))
         for value in finder.guessed():
             masking.learn_value(file.name, value)
+    for file in files:  # Stored runs have the labels from above, so those come first.
+        learn_settings(file)
 
 
 def learn_code(file: Path, *, is_private: bool = False) -> None:
@@ -95,10 +97,15 @@ def stored_form(source: bytes) -> bytes:
 
 def learn_files(files: Iterable[str | Path]) -> None:
     """Learn the contents of the files that have secret names, and the credentials in settings."""
-    for file in map(Path, files):
+    _learn_secret_files(paths := [*map(Path, files)])
+    for file in paths:
+        learn_settings(file)
+
+
+def _learn_secret_files(files: Iterable[Path]) -> None:
+    for file in files:
         if has_secret_name(file.name) or has_secret_name(file.parent.name):
             learn_file(file)
-        learn_settings(file)
 
 
 def learn_settings(file: Path) -> None:

@@ -97,7 +97,7 @@ class Program:
         """Kill all its processes, also paused ones, and wait until they are gone."""
         if self.state() is State.DEAD:
             return
-        assert_can_stop(str(self.container.name), self.container)
+        assert_can_stop(self._node, self.container)
         self._was_killed = True
         with self.asked("killing"):
             self.container.kill()
@@ -108,7 +108,7 @@ class Program:
     def stop(self) -> None:
         """Send its stop signal, and kill it if it outlasts its grace period."""
         if self.state() is not State.DEAD:
-            assert_can_stop(str(self.container.name), self.container)
+            assert_can_stop(self._node, self.container)
             self._was_killed = True
             grace_s = self.container.attrs["Config"].get("StopTimeout")
             with self.asked("stopping"):  # With a negative limit, Docker would wait for ever.

@@ -63,7 +63,7 @@ def attachable(client: "docker.DockerClient", cluster: Cluster) -> "list[Contain
 
 def assert_can_stop(name: str, container: "Container") -> None:
     """Raise UsageError if Docker would remove a container as soon as it stops."""
-    if container.attrs["HostConfig"].get("AutoRemove"):
+    if container.attrs.get("HostConfig", {}).get("AutoRemove"):
         raise UsageError(
             f"{name}: was started with --rm, so Docker would delete it if a fault stopped it; "
             "start it without --rm, or leave out kills and restarts"
