@@ -25,7 +25,7 @@ _KEY_FILE_BYTES_MAX: Final = 64 << 10
 _CODE: Final = (".py", ".pyc")
 _PROGRAMS: Final = (b"\x7fELF", b"#!", b"PK\x03\x04", b"\x1f\x8b")
 """How programs begin: compiled, as a script, and in archives such as a jar."""
-_PACKAGES: Final = frozenset({"node_modules", "site-packages", "dist-packages", "__pycache__"})
+PACKAGES: Final = frozenset({"node_modules", "site-packages", "dist-packages", "__pycache__"})
 
 
 def has_secret_name(path: str | PurePath) -> bool:
@@ -85,7 +85,7 @@ def secrets_below(top: Path, without: tuple[str, ...] = ()) -> Iterator[Path]:
     skipped = {top / folder for folder in without}
     for place, folders, names in os.walk(top):
         here = Path(place)
-        folders[:] = sorted(n for n in folders if n not in _PACKAGES and here / n not in skipped)
+        folders[:] = sorted(n for n in folders if n not in PACKAGES and here / n not in skipped)
         for file in (here / name for name in sorted(names)):
             if not file.is_symlink() and is_secret(file, top):
                 yield file.relative_to(top)

@@ -12,7 +12,12 @@ from typing import Final
 from labrys.control.base.secrets import env_file, masking, variables
 from labrys.control.base.secrets.code import UNSURE, credentials_of
 from labrys.control.base.secrets.credentials import credentials_in, is_setting, random_parts
-from labrys.control.base.secrets.files import has_secret_name, is_private_key, is_secret_code
+from labrys.control.base.secrets.files import (
+    PACKAGES,
+    has_secret_name,
+    is_private_key,
+    is_secret_code,
+)
 from labrys.control.base.secrets.settings import READERS, fields_of
 
 _BYTES_MAX: Final = 64 << 10
@@ -20,7 +25,6 @@ _CODE_BYTES_MAX: Final = 4 << 20
 _FILES_MAX: Final = 2000
 """How many files of a mounted folder are looked at, those near its top first."""
 _SKIPPED: Final = frozenset({".git", ".venv", "node_modules", "site-packages", "runs"})
-_PACKAGES: Final = frozenset({"node_modules", "site-packages", "dist-packages"})
 _DATA: Final = frozenset(
     {".cfg", ".conf", ".csv", ".ini", ".json", ".properties", ".toml", ".txt", ".yaml", ".yml"}
 )
@@ -110,7 +114,7 @@ def _learn_secret_files(files: Iterable[Path]) -> None:
 
 def learn_settings(file: Path) -> None:
     """Learn the fields of a configuration file that are named like credentials."""
-    is_own = file.suffix in READERS and _PACKAGES.isdisjoint(file.parts)
+    is_own = file.suffix in READERS and PACKAGES.isdisjoint(file.parts)
     if is_own and masking.is_new(("settings", _version_of(str(file)))):
         for name, value in fields_of(file.suffix, _content(file)):
             if not is_setting(name, value):
